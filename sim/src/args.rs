@@ -306,9 +306,15 @@ pub(crate) struct PlayArgs {
     /// Switch off this rule of Raft instead of the one in the file, or `nothing`
     #[arg(long, value_name = "RULE")]
     pub(crate) without: Option<String>,
+    /// Grade the script as the answer to this bundled exercise, or to the one in this file
+    #[arg(long, conflicts_with = "without")]
+    pub(crate) exercise: Option<String>,
     /// Print the recording and the verdict as JSON
     #[arg(long)]
     pub(crate) json: bool,
+    /// Print all that the page of the sandbox needs, as JSON
+    #[arg(long, hide = true)]
+    pub(crate) for_page: bool,
     /// Fail if the nodes have recorded anything else than the simulator has seen
     #[arg(long, hide = true)]
     pub(crate) check_recording: bool,

@@ -35,6 +35,7 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
         let caught = (1..=args.seeds).find_map(|seed| {
             let mut command = Command::new(&program);
             match scenario_for(bug) {
+                lesson if lesson.starts_with("play ") => command.args(lesson.split(' ')),
                 FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
                 check if check.starts_with("groups ") => command.args(check.split(' ')),
                 scenario if needs_queue_groups(bug) => {
@@ -50,9 +51,11 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
                 ]),
                 scenario => command.args(["run", "--brief", scenario]),
             };
-            command.args(["--plant", bug.as_str()]);
-            let output = command.args(["--seed", &seed.to_string()]).output();
-            let output = output.ok()?;
+            // A lesson names its bug by the rule that it removes.
+            if !scenario_for(bug).starts_with("play ") {
+                command.args(["--plant", bug.as_str(), "--seed", &seed.to_string()]);
+            }
+            let output = command.output().ok()?;
             let stdout = String::from_utf8_lossy(&output.stdout);
             let mut lines = stdout.lines();
             // The first line contains the run, or the bit.
@@ -158,6 +161,9 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::WaitNotRenewed
         | Bug::NameReusedEarly
         | Bug::QueueIdIgnored => "groups spread-queues",
+        Bug::LeadershipNotConfirmed => "play stale-read --without confirm-leadership",
+        Bug::EqualElectionTimeouts => "play split-vote --without vary-timeouts",
+        Bug::SnapshotNotSent => "play snapshot --without send-snapshots",
         Bug::ReturnsToSlowZone => "groups slow-zone",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",

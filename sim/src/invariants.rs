@@ -116,11 +116,14 @@ impl Invariants {
             ));
         }
         if is_new && status.last_log_index < durable {
-            self.report_of(group.id(), &format!(
-                "durable before acknowledged: {name} has told that it has entry {durable} on disk, \
-                 and starts with a log that ends at {}",
-                status.last_log_index
-            ));
+            self.report_of(
+                group.id(),
+                &format!(
+                    "durable before acknowledged: {name} has confirmed entry {durable}, \
+                 but starts again with a log that ends at {}",
+                    status.last_log_index
+                ),
+            );
         }
     }
 
@@ -279,7 +282,7 @@ impl Invariants {
             .entry(applied)
             .or_insert((term, index));
         if known != term {
-            let (one, other) = (&cluster.host(first).name, &cluster.host(index).name);
+            let (one, other) = names(cluster, first, index);
             self.report_of(group, &format!(
                 "log matching: entry {applied} is of term {known} at {one} and of term {term} at {other}"
             ));
@@ -305,7 +308,7 @@ impl Invariants {
                 .entry(applied)
                 .or_insert((hash, index));
             if known != hash {
-                let (one, other) = (&cluster.host(first).name, &cluster.host(index).name);
+                let (one, other) = names(cluster, first, index);
                 self.report_of(group.id(), &format!(
                     "state machine safety: {one} and {other} have applied entry {applied} and differ"
                 ));
@@ -348,4 +351,15 @@ impl Invariants {
             self.violations.push(violation);
         }
     }
+}
+
+/// The names of two hosts that disagree. A host can disagree with its own past.
+fn names(cluster: &Cluster, first: HostIndex, second: HostIndex) -> (&str, String) {
+    let (one, other) = (&cluster.host(first).name, &cluster.host(second).name);
+    let suffix = if first == second {
+        " after its restart"
+    } else {
+        ""
+    };
+    (one, format!("{other}{suffix}"))
 }

@@ -1,6 +1,8 @@
 //! The simulator: runs a whole cluster in one thread with a simulated network, disk and clock, injects faults, and
 //! judges the responses to clients. Runs with the same seed are the same, byte for byte.
 
+#![cfg_attr(target_os = "wasi", allow(dead_code, unused_imports))]
+
 // First, because its macros apply only to the modules that follow it.
 #[macro_use]
 mod output;
@@ -8,6 +10,7 @@ mod output;
 mod addresses;
 mod application;
 mod args;
+#[cfg(unix)]
 mod bit_flips;
 mod bugs;
 mod builds;
@@ -58,6 +61,7 @@ use crate::report::HARNESS_FAILED;
 use crate::trace::Trace;
 
 /// The nodes' own.
+#[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -89,6 +93,13 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
         cfg!(panic = "unwind"),
         "it was built for the server's profile: start it with `cargo sim`, which builds it for its own"
     );
+    // The module for browsers is smaller without the other commands.
+    #[cfg(target_os = "wasi")]
+    return match args {
+        Args::Play(args) => lecture::play(args),
+        _ => anyhow::bail!("in a browser, it has only the command `play`"),
+    };
+    #[cfg(unix)]
     match args {
         Args::Run(args) | Args::Replay(args) => run(args),
         Args::Explore(args) => explore::explore("run", args),

@@ -57,6 +57,11 @@ pub(crate) fn panics() -> Vec<String> {
 
 /// Creates a simulation without hosts. From now on, time is simulated, and all random numbers follow from the seed.
 pub(crate) fn simulation(seed: u64) -> Sim<'static> {
+    simulation_with_jitter(seed, Duration::from_millis(1))
+}
+
+/// The same, with this much random latency at most. turmoil draws it in another way on 32 bits than on 64.
+pub(crate) fn simulation_with_jitter(seed: u64, jitter: Duration) -> Sim<'static> {
     determinism::begin(seed, EPOCH);
     turmoil::Builder::new()
         .rng_seed(seed)
@@ -65,7 +70,7 @@ pub(crate) fn simulation(seed: u64) -> Sim<'static> {
         .tick_duration(STEP)
         .tcp_capacity(1 << 16)
         .min_message_latency(Duration::ZERO)
-        .max_message_latency(Duration::from_millis(1))
+        .max_message_latency(jitter)
         .build()
 }
 

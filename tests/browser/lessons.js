@@ -24,10 +24,22 @@ const LESSONS = {
 };
 // What each lesson breaks without its rule.
 const CONTRASTS = {
-  minority: "✗ An acknowledged message is lost.",
-  election: "✗ An acknowledged message is lost.",
-  power: "✗ An acknowledged message is lost.",
-  vote: "✗ Two nodes led in the same term.",
+  minority: "✗ “hat” was acknowledged, but is lost.",
+  election: "✗ “key” was acknowledged, but is lost.",
+  power: "✗ “lamp” was acknowledged, but is lost.",
+  vote: "✗ n2 and n3 both led in term 2.",
+  "split-vote": "✗ A majority of the nodes reach each other, but elect no leader in 10 seconds.",
+  "stale-read": "✗ A client found the queue empty, although “pear” was acknowledged before.",
+  snapshot: "✗ n3 never catches up, although all faults are healed.",
+};
+// What the replay of a step must tell in lessons that only the simulator runs.
+const TOLD = {
+  "split-vote/3": /has voted for itself\..*The vote is split/,
+  "log-repair/7": /n5 refuses entries, because it lacks the one before them/,
+  "log-repair/8": /replaces “bean” by the entry of the new leader/,
+  "old-term/6": /n2 does not vote for n5 in term 2: its own log ends with entry 22 of term 1/,
+  "old-term/14": /n3 replaces “apple” by the entry of the new leader/,
+  "snapshot/4": /n3 replaces its log up to entry \d+ by the snapshot of n1/,
 };
 // An election and a busy machine.
 const STEP_MILLIS = 40_000;
@@ -276,12 +288,12 @@ describe("lessons", () => {
     const file = join(cluster.folder, "lecture.html");
     cluster.lecture(file);
     const address = pathToFileURL(file).href;
-    const page = await openAt(address);
+    const page = await openAt(address, { height: 800 });
     const lessons = await page
       .locator("#lessons a")
       .evaluateAll((all) => all.map((link) => link.getAttribute("href")));
-    assert.equal(lessons.length, Object.keys(LESSONS).length + 2);
-    const { recorded } = JSON.parse(await page.locator("#data").textContent());
+    assert.equal(lessons.length, Object.keys(LESSONS).length + 7);
+    const [, recorded] = JSON.parse(await page.locator("#data").textContent());
     for (const lesson of lessons) {
       await page.goto(`${address}${lesson}`);
       const steps = await stepsOf(page, lesson.slice(1));
@@ -290,13 +302,15 @@ describe("lessons", () => {
         const { nodes, faults } = recorded[lesson.slice(1)][number - 1].recording;
         const active = faults
           .filter(({ to }) => to === null)
-          .map(({ words }) => /^isolate (n\d)$/.exec(words)?.[1]);
+          .map(({ words }) => /^isolate (n\d)(, dropping)?$/.exec(words)?.[1]);
         await assertPictureIsTrue(
           page,
           nodes.map(({ name }) => name).filter((name) => active.includes(name)),
         );
         const story = await replayed(page);
-        assert.notEqual(story, "", `${lesson}, step ${number}`);
+        assert.notEqual(story.trim(), "", `${lesson}, step ${number}`);
+        const told = TOLD[`${lesson.slice(1)}/${number}`];
+        if (told !== undefined) assert.match(story, told);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
         if (number < steps) await next(page);
       }
@@ -307,6 +321,8 @@ describe("lessons", () => {
         await step(page);
         const verdicts = await page.locator(".verdict > p strong").allTextContents();
         assert.deepEqual(verdicts, ["✓ All guarantees are kept.", CONTRASTS[lesson.slice(1)]]);
+        const { y, height } = await page.locator(".contrast .stage").last().boundingBox();
+        assert.ok(y + height <= 800, `the logs end at ${y + height} px`);
         await screenshot(page, `contrast-${lesson.slice(1)}`, { fullPage: true });
       }
     }

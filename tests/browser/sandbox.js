@@ -12,25 +12,10 @@ const { after, before, describe, test } = require("node:test");
 const { barriers } = require("./accessibility");
 const { closeQuiet, online, openAt, screenshot } = require("./browser");
 const { faintTexts } = require("./contrast");
+const { act, choose, idle, illegibleTexts, steps, story, verdict } = require("./student");
 
 const env = { ...process.env, PATH: dirname(process.env.ZONEMQ_SIM_BIN) };
 const zonemq = (...words) => spawnSync(process.env.ZONEMQ_BIN, words, { env, encoding: "utf8" });
-
-const idle = (page) => page.locator("body[aria-busy=false]").waitFor();
-
-async function act(page, row, name) {
-  await page
-    .getByRole("group", { name: row, exact: true })
-    .getByRole("button", { name, exact: true })
-    .click();
-  await idle(page);
-}
-
-const verdict = (page) => page.locator("#verdict strong").first().textContent();
-const steps = (page) =>
-  page
-    .locator("#steps button")
-    .evaluateAll((all) => all.map((step) => step.firstChild.textContent));
 
 describe("the sandbox", () => {
   let server;
@@ -63,20 +48,27 @@ describe("the sandbox", () => {
     const page = await open({ height: 800 });
     await screenshot(page, "sandbox-start");
     await act(page, "n1", "Send");
-    await act(page, "all", "Cut all power");
+    await act(page, "Cut all power");
     assert.equal(await verdict(page), "✓ All guarantees are kept.");
-    await page.getByLabel("Sync before answering").click();
-    await idle(page);
-    assert.equal(await verdict(page), "✗ An acknowledged message is lost.");
-    assert.equal(await page.locator(".stage .command", { hasText: "apple" }).count(), 3);
-    await act(page, "all", "Heal");
-    await page.getByRole("slider").press("End");
-    assert.match(
-      (await page.locator("#played li").allTextContents()).join(" "),
-      /The disk of n1 does not have “apple”/,
+    await choose(page, "Sync before answering");
+    assert.equal(await verdict(page), "✗ “apple” was acknowledged, but is lost.");
+    const drawn = async (key) => {
+      await page.getByRole("slider").press(key);
+      const count = (hasText) => page.locator(".stage text", { hasText }).count();
+      return [await count(/^apple$/), await count("in memory")];
+    };
+    assert.deepEqual(
+      [await drawn("Home"), await drawn("End")],
+      [
+        [3, 3],
+        [0, 0],
+      ],
     );
-    assert.equal(await page.locator(".stage .command", { hasText: "apple" }).count(), 0);
+    assert.match(await story(page), /n1 loses “apple”, which was only in its memory/);
     await screenshot(page, "sandbox-lost");
+    await act(page, "Heal");
+    assert.doesNotMatch(await story(page), /replaces/);
+    assert.equal(zonemq("play", page.url(), "--exercise", "lost-in-memory").status, 0);
 
     const file = join(folder, "answer.toml");
     const [download] = await Promise.all([
@@ -98,6 +90,64 @@ describe("the sandbox", () => {
     assert.equal(await verdict(page), "✓ All guarantees are kept.");
     await page.locator("#file").setInputFiles(file);
     await page.getByRole("button", { name: "3. Heal all faults" }).waitFor();
+    await closeQuiet(page, address);
+  });
+
+  test("a node and a link can be acted on with the keyboard alone", async () => {
+    const page = await open();
+    const press = async (...keys) => {
+      for (const key of keys) await page.keyboard.press(key);
+      await idle(page);
+    };
+    await page.getByRole("button", { name: "n1", exact: true }).focus();
+    await press("Tab", "Enter", "Escape", "Enter", "ArrowDown", "ArrowDown", "ArrowDown", "Enter");
+    await press("Tab", "Tab", " ", "Enter");
+    assert.deepEqual(await steps(page), [
+      "Start",
+      "1. Isolate n2",
+      "2. Hold the messages of n1 → n2",
+    ]);
+    await closeQuiet(page, address);
+  });
+
+  test("an election can be split and decided message by message", async () => {
+    const page = await open();
+    for (const names of [
+      ["Stop election timers"],
+      ["n1", "Crash"],
+      ["Hold all messages"],
+      ["n2", "Time out now"],
+      ["n3", "Time out now"],
+    ])
+      await act(page, ...names);
+    const next = async (link, words, button = "Deliver") => {
+      const item = page.getByRole("listitem", { name: link });
+      assert.match(await item.textContent(), new RegExp(`: ${words}`));
+      await item.getByRole("button", { name: button }).click();
+      await idle(page);
+    };
+    for (const words of ["pre-vote request", "granted pre-vote", "vote request", "refused vote"]) {
+      await next("n2 → n3", words);
+      await next("n3 → n2", words);
+    }
+    assert.match(await story(page), /The vote is split/);
+    await act(page, "Release all messages");
+    await act(page, "n3", "Time out now");
+    assert.match(await story(page), /n3 has 2 of 3 votes, a quorum/);
+    await closeQuiet(page, address);
+  });
+
+  test("an exercise offers only its steps, and says when it is solved", async () => {
+    const page = await open();
+    await page.getByRole("link", { name: "Exercises" }).click();
+    await page.getByRole("link", { name: "while all nodes keep running" }).click();
+    await page.getByText("The exercise is not solved yet.").waitFor();
+    assert.ok(await page.getByRole("button", { name: "Cut all power" }).isDisabled());
+    await act(page, "n1", "Isolate");
+    await act(page, "n1", "Send");
+    await page.getByText("✓ The exercise is solved.").waitFor();
+    const grade = (name) => zonemq("play", page.url(), "--exercise", name).status;
+    assert.deepEqual(["early-answer", "lost-in-memory", "none"].map(grade), [0, 1, 3]);
     await closeQuiet(page, address);
   });
 
@@ -134,15 +184,29 @@ describe("the sandbox", () => {
     assert.deepEqual(await Promise.all([{}, ...others].map(status)), [200, 403, 403, 403, 403]);
   });
 
-  test("on a phone, the page has no overflow, low contrast or accessibility violation", async () => {
-    const page = await open({ dark: true, width: 390, height: 844 });
-    await act(page, "n1", "Isolate");
-    await page.getByRole("slider").press("End");
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
-    assert.deepEqual([await page.evaluate(faintTexts), await barriers(page)], [[], []]);
-    await screenshot(page, "sandbox-phone", { fullPage: true });
-    await closeQuiet(page, address);
-  });
+  for (const width of [390, 1280]) {
+    test(`five nodes have no overflow, covered text, low contrast or accessibility violation: ${width} px`, async () => {
+      const page = await open({ dark: width === 390, width, height: 800 });
+      await choose(page, "5 nodes");
+      for (const names of [
+        ["n5", "Cut power"],
+        ["Link n2-n3", "Cut n2 → n3"],
+        ["Link n1-n4", "Hold n1 → n4"],
+        ["n2", "Send"],
+      ])
+        await act(page, ...names);
+      await page.getByRole("slider").press("End");
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+      const faults = [
+        await illegibleTexts(page),
+        await page.evaluate(faintTexts),
+        await barriers(page),
+      ];
+      assert.deepEqual(faults, [[], [], []]);
+      await screenshot(page, `sandbox-five-${width}`, { fullPage: true });
+      await closeQuiet(page, address);
+    });
+  }
 
   test("a custom lesson becomes a lecture only if its checks pass, and its texts are escaped", async () => {
     const [file, lecture] = ["my lesson.toml", "mine.html"].map((name) => join(folder, name));

@@ -1,12 +1,14 @@
 //! Changes that only the simulator's build can make to a node: injected bugs, which prove that the simulator and its
-//! judge would find them, and smaller limits.
+//! judge would find them, smaller limits, and election timers that stand still.
 //!
 //! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `inject`, which
 //! only the simulator's build has, [`is_injected`] is the constant `false` and the compiler removes all bugs. A process
 //! has at most one.
 
+mod election_timers;
 mod limits;
 
+pub use election_timers::*;
 pub use limits::*;
 
 macro_rules! bugs {
@@ -69,7 +71,7 @@ bugs! {
     AppendAcknowledgedAtOnce = "append-acknowledged-at-once",
     /// A restarted leader resumes its term, although its log may be shorter than before.
     LeaderRestored = "leader-restored",
-    /// Clients get a reply when their command is proposed, not when it is committed.
+    /// Senders get a reply when their message is proposed, not when it is committed.
     AnsweredBeforeCommitted = "answered-before-committed",
     /// Entries are applied with the replica's own time instead of the leader's stamp.
     ClockOfTheReplica = "clock-of-the-replica",
@@ -222,6 +224,12 @@ bugs! {
     UnheardPartitionSkipped = "unheard-partition-skipped",
     /// The acknowledgement of a delivery is written again and again.
     AcknowledgementRepeated = "acknowledgement-repeated",
+    /// A leader answers reads from its own state without checking that it still leads.
+    LeadershipNotConfirmed = "leadership-not-confirmed",
+    /// All nodes wait equally long before each round of an election.
+    EqualElectionTimeouts = "equal-election-timeouts",
+    /// A leader sends no snapshot to a follower that needs entries which it has discarded.
+    SnapshotNotSent = "snapshot-not-sent",
 }
 
 /// Whether the process has this bug.

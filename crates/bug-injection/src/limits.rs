@@ -18,6 +18,8 @@ pub enum Limit {
     BytesInADelivery,
     /// Milliseconds of the election timeout, which a scenario can also raise.
     ElectionTimeoutMillis,
+    /// Log entries in one message to a follower.
+    EntriesInAnAppend,
 }
 
 /// The number of rules that only the simulator's build knows.

@@ -3,7 +3,7 @@
 import { element, say } from "./elements.js";
 import { Player } from "./player.js";
 import { RecordedLesson } from "./recorded_lesson.js";
-import { byImportance, showVerdict } from "./verdict.js";
+import { showVerdict } from "./verdict.js";
 
 function side(title) {
   const [stage, seen, verdict] = [
@@ -81,7 +81,7 @@ export class ContrastView {
 
   // Shows the end of the step that broke an invariant of Raft, or of the last one if a message is lost.
   finish() {
-    this.play((byImportance(this.broken)[0].step ?? this.runs[0].length) - 1);
+    this.play((this.broken[0].step ?? this.runs[0].length) - 1);
     for (const { player } of this.sides) player.finish();
     this.showVerdicts();
   }

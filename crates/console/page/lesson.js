@@ -28,6 +28,28 @@ const DEED_LABELS = {
   wait: "Wait",
 };
 
+const CONTROL_LABELS = {
+  time_out: "Time out now",
+  stop_timers: "Stop the timers",
+  start_timers: "Start the timers",
+  hold: "Hold them",
+  deliver: "Deliver it",
+  drop: "Drop it",
+  release: "Let them pass",
+  repair: "Repair the link",
+  snapshot: "Take the snapshot",
+  remove_node: "Remove it",
+};
+
+// Where the code of a lesson's rule is. `address` leads to a file of zonemq, if the page has it.
+function codeOf({ code }, address) {
+  if (code === undefined) return [];
+  const href = code.startsWith("https://") ? code : address;
+  if (href === undefined)
+    return ["The code of this rule: ", element("code", {}, code.split("#")[0])];
+  return [element("a", { href, rel: "noreferrer" }, "Read the code of this rule")];
+}
+
 // What the button of a step says, before it is done.
 function labelOf({ act }) {
   const sends = act.send === null || act.send === undefined ? "" : ", and send";
@@ -36,6 +58,8 @@ function labelOf({ act }) {
       return FAULT_LABELS[act.fault.kind] + sends;
     case "mend":
       return "Connect all";
+    case "control":
+      return CONTROL_LABELS[act.how];
     default:
       return DEED_LABELS[act.kind];
   }
@@ -66,6 +90,7 @@ export class LessonView {
     this.said = element("p", { role: "status" });
     this.terms = element("div", { class: "terms" });
     this.other = element("p", { class: "quiet" });
+    this.code = element("p", { class: "quiet" });
     this.stage = element("div", { class: "played" });
     this.contrast = new ContrastView();
     const { place, title, says, asks, why, deed, said, terms, other } = this;
@@ -83,6 +108,7 @@ export class LessonView {
       moves,
       terms,
       other,
+      this.code,
     );
     this.node = element(
       "section",
@@ -105,10 +131,11 @@ export class LessonView {
 
   // Shows a step of a lesson, counted from 1. The giver carries it out: on the cluster, or from a recording.
   // `recorded(name)` resolves with a recording, and `addressOf(step)` is null if steps have no addresses.
-  async open(course, lesson, giver, step, { next, other, addressOf, recorded }) {
+  async open(course, lesson, giver, step, { next, other, addressOf, recorded, codeAddress }) {
     Object.assign(this, { course, lesson, giver, next, addressOf, recorded });
     this.node.hidden = false;
     this.other.replaceChildren(...other);
+    this.code.replaceChildren(...codeOf(lesson, codeAddress));
     const number = Math.min(this.count, Math.max(1, Math.trunc(Number(step)) || 1));
     // Whoever copies the address shares this step.
     if (addressOf(number) !== null) history.replaceState(null, "", addressOf(number));

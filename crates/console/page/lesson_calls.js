@@ -23,7 +23,10 @@ function nameEntries(appended, sends, names) {
     if (names.has(key)) continue;
     const isOf = ({ queue, began }) =>
       entry.command === `SendMessages ${queue}` && began - LATE_MICROS <= entry.at;
-    const isNew = (send) => !named.has(send) && isOf(send) && entry.at <= send.ended + LATE_MICROS;
+    const isNew = (send) =>
+      !named.has(send) &&
+      isOf(send) &&
+      (send.answer === "waiting" || entry.at <= send.ended + LATE_MICROS);
     const send = sends.find(isNew) ?? sends.findLast(isOf);
     if (send === undefined) continue;
     named.add(send);
@@ -49,7 +52,7 @@ export function addCalls(recording, { sends, receives }, names) {
     add(through, {
       text: quoted(body),
       from: Math.max(1, Math.min(began, (entry?.at ?? Infinity) - 1)),
-      to: ended,
+      to: answer === "waiting" ? Infinity : ended,
       answer: isGood ? `confirmed after ${took} ms` : (ANSWERS[answer] ?? "rejected"),
       isGood,
       asks: `A client sends ${quoted(body)}.`,

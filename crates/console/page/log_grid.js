@@ -4,6 +4,9 @@ import { drawn } from "./elements.js";
 import { deed, FIRST, isSetup } from "./moments.js";
 
 const CELL = { height: 32, gap: 4 };
+// The bar below the entries that are on disk.
+const DISK = { height: 4, gap: 2 };
+const ROW_HEIGHT = CELL.height + DISK.gap + DISK.height + CELL.gap;
 // The widths of a node's name, and of the mark for entries that are left out.
 const ROW_NAME = 34;
 const LEFT_OUT = 20;
@@ -57,19 +60,35 @@ function entryLines(recording, { term, index, command }) {
   return voters.length > 0 ? voters : [deed(command)];
 }
 
-function drawEntry(row, recording, entry, time, box) {
+function drawEntry(row, recording, [node, index], time, box) {
+  const entry = recording.entry(node, index, time);
+  const isPurged = index <= (recording.purged?.(node, time) ?? 0);
   const isCommitted = entry !== null && recording.isCommitted(entry, time);
-  const state =
-    entry === null ? "missing" : `${termColour(entry.term)} ${isCommitted ? "committed" : ""}`;
+  const state = isPurged
+    ? "old purged"
+    : entry === null
+      ? "missing"
+      : `${termColour(entry.term)} ${isCommitted ? "committed" : ""}`;
   row.append(drawn("rect", { class: `entry ${state}`, ...box, height: CELL.height, rx: 7 }));
-  const lines = entry === null ? [] : entryLines(recording, entry);
+  if (entry === null) return;
+  const lines = isPurged ? ["snapshot"] : entryLines(recording, entry);
+  const { durable } = recording.positions(node, time);
+  const isInMemory = index > durable;
+  if (index <= durable) {
+    const y = box.y + CELL.height + DISK.gap;
+    row.append(drawn("rect", { class: "disk", ...box, y, height: DISK.height, rx: 2 }));
+  }
+  if (isInMemory) lines.splice(1, 1, "in memory");
   for (const [at, line] of lines.entries()) {
-    const y = box.y + (lines.length === 1 ? 21 : 14 + 13 * at);
+    const y = box.y + (lines.length === 1 ? 21 : 14 + 14 * at);
     const place = { x: box.x + box.width / 2, y, "text-anchor": "middle" };
     row.append(
       drawn(
         "text",
-        { class: lines.length === 1 ? "command" : "sets", ...place },
+        {
+          class: isInMemory ? ["command", "memory"][at] : lines.length === 1 ? "command" : "sets",
+          ...place,
+        },
         shortened(line, 11),
       ),
     );
@@ -83,7 +102,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
   const indexes = shownIndexes(recording, last, time, most);
   const note = (x, y, text, anchor = "middle") =>
     drawn("text", { class: "note", x, y, "text-anchor": anchor }, text);
-  const rowTop = (node) => top + 22 + node * (CELL.height + CELL.gap);
+  const rowTop = (node) => top + 22 + node * ROW_HEIGHT;
   const rows = recording.nodes.map((_, node) =>
     drawn(
       "g",
@@ -102,7 +121,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
     svg.append(note(x + cellWidth / 2, top + 16, String(index)));
     for (const [node, row] of rows.entries()) {
       if (!recording.isUnknown?.(node))
-        drawEntry(row, recording, recording.entry(node, index, time), time, {
+        drawEntry(row, recording, [node, index], time, {
           x,
           y: rowTop(node),
           width: cellWidth,

@@ -8,6 +8,12 @@ const MOST_MESSAGES = 400;
 const LONGEST_MILLIS = 40_000;
 const LONGEST_PAUSE_MILLIS = 1800;
 
+// A follower gives no vote for this share of the election timeout after it has heard its leader.
+const LEASE_SHARE = 200 / 320;
+// Longer than a successful round of an election takes, and shorter than the pause before the next one mostly is.
+const ROUND_MICROS = 30_000;
+const VOTED_FOR_ITSELF = "it has voted for itself";
+
 const SETUP = "setup";
 // The first entry of each term.
 export const FIRST = "new term";
@@ -53,45 +59,120 @@ export function ofRoles(recording) {
   return [...handOvers, ...changes];
 }
 
+// Why a node refuses its vote, as far as the recording shows that; otherwise null.
+function whyRefused(recording, { kind, from, to, sent }) {
+  const [own, other] = [from, to].map((node) =>
+    recording.entry(node, recording.positions(node, sent).last, sent),
+  );
+  if (own?.term > 0 && other?.term > 0 && (own.term - other.term || own.index - other.index) > 0)
+    return `its own log ends with entry ${own.index} of term ${own.term}, and that of ${recording.name(to)} with entry ${other.index} of term ${other.term}`;
+  const { role, term } = recording.role(from, sent);
+  const heard = recording.heard[from].findLast(({ at }) => at <= sent);
+  if (sent - heard?.at < LEASE_SHARE * recording.electionTimeout)
+    return "it still hears its leader";
+  const before = recording.ballots.filter((rpc) => rpc.sent <= sent);
+  const asked = before.findLast((rpc) => rpc.from === to && `${rpc.kind} answer` === kind);
+  if (role === "leader") return "it is the leader itself";
+  const isGiven = (rpc) =>
+    rpc.from === from && rpc.kind === "vote answer" && rpc.words === "granted";
+  const given = before.findLast(isGiven);
+  const won = before.findLast((rpc) => rpc.from === given?.to && rpc.kind === "vote");
+  if (won !== undefined && won.term === asked?.term && won.from !== to)
+    return `it has voted for ${recording.name(won.from)}`;
+  if (term >= asked?.term) return `it has reached term ${term} already`;
+  const isRival = before.some(
+    (rpc) => rpc.from === from && rpc.kind === "vote" && rpc.term === asked?.term,
+  );
+  return isRival ? VOTED_FOR_ITSELF : null;
+}
+
 // Who asks for votes, and who refuses. Candidates ask first whether they would get the vote, and then for it.
 function ofVotes(recording) {
   const told = new Map();
   const tell = (key, at, words) => {
-    if (!told.has(key)) told.set(key, { at, words });
+    if (!told.has(key) && at > recording.start) told.set(key, { at, words });
   };
-  for (const message of recording.messages) {
-    const { kind, isVote, isReply, from, to, term, words, sent, received } = message;
-    if (!isVote) continue;
+  for (const message of recording.ballots) {
+    const { kind, from, to, term, words, sent, received } = message;
     const [sender, receiver] = [recording.name(from), recording.name(to)];
-    if (kind === "prevote")
-      tell(
-        `${from}`,
-        sent,
-        `${sender} hears no leader: in a pre-vote, it asks whether it could win an election.`,
-      );
-    if (kind === "vote") tell(`${from} ${term}`, sent, `${sender} asks for votes in term ${term}.`);
-    if (!isReply || received === null) continue;
-    if (kind === "vote answer" && words === "granted")
-      tell(`${sent} ${from}`, sent, `${sender} votes for ${receiver}.`);
-    const [own, other] = [from, to].map((node) =>
-      recording.entry(node, recording.positions(node, sent).last, sent),
+    const asked = recording.ballots.findLast(
+      (rpc) => rpc.from === to && !rpc.isReply && rpc.sent <= sent,
     );
-    const isNewer =
-      own?.term > 0 && other?.term > 0 && (own.term - other.term || own.index - other.index) > 0;
-    if (words === "refused" && isNewer)
+    if (kind === "prevote") {
+      const known = [...told.keys()].some((key) => key.startsWith(`${from} times out`));
+      const again = known ? " again" : "";
       tell(
-        `${from} refuses ${to}`,
+        `${from} times out ${term}`,
         sent,
-        `${sender} does not vote for ${receiver}: its own log ends with entry ${own.index} of term ${own.term}, and that of ${receiver} with entry ${other.index} of term ${other.term}.`,
+        `${sender} times out${again}: in a pre-vote, it asks whether it could win term ${term}.`,
       );
+    }
+    if (kind === "vote") tell(`${from} ${term}`, sent, `${sender} asks for votes in term ${term}.`);
+    if (kind === "vote answer" && words === "granted")
+      tell(`${from} votes ${to} ${asked?.term}`, sent, `${sender} votes for ${receiver}.`);
+    // A winner asks the others once more, which changes nothing.
+    if (["candidate", "leader"].includes(recording.role(to, sent).role)) continue;
+    const why = words === "refused" ? whyRefused(recording, message) : null;
+    if (why === null) continue;
+    const inTerm = asked === undefined ? "" : ` in term ${asked.term}`;
+    tell(
+      `${from} refuses ${to}${inTerm}: ${why}`,
+      sent,
+      `${sender} does not vote for ${receiver}${inTerm}: ${why}.`,
+    );
+    if (why === VOTED_FOR_ITSELF && received !== null && isUndecided(recording, received)) {
+      const at = Math.min(recording.end, received + ROUND_MICROS / 10);
+      const words = "The vote is split: no candidate has a quorum.";
+      if (
+        ![...told.values()].some((known) => known.words === words && at - known.at < ROUND_MICROS)
+      )
+        tell(`split ${at}`, at, words);
+    }
   }
   return [...told.values()];
 }
 
+// Whether the round of an election that runs at this time ends without a leader.
+function isUndecided(recording, time) {
+  const isWaiting = recording.held.some(({ messages }) =>
+    messages.some((words) => /(?<!pre-)vote/.test(words)),
+  );
+  const wins = ({ role, at }) => role === "leader" && Math.abs(at - time) < ROUND_MICROS;
+  return !isWaiting && !recording.roles.flat().some(wins);
+}
+
+// Followers that refuse entries, and snapshots.
+function ofRepairs(recording) {
+  return recording.nodes.flatMap(({ name }, node) => {
+    const refusal = recording.messages.find(
+      ({ kind, words, from, sent }) =>
+        kind === "append answer" && words === "refused" && from === node && sent > recording.start,
+    );
+    const refused = {
+      at: refusal?.sent,
+      words: `${name} refuses entries, because it lacks the one before them. The leader tries earlier ones.`,
+    };
+    const snapshots = recording.snapshots[node].map(({ at, index }) => {
+      const part = recording.messages.find(
+        (rpc) => rpc.kind === "snapshot" && rpc.to === node && rpc.sent <= at,
+      );
+      const which =
+        part === undefined ? "a snapshot" : `the snapshot of ${recording.name(part.from)}`;
+      return { at, words: `${name} replaces its log up to entry ${index} by ${which}.` };
+    });
+    return refusal === undefined ? snapshots : [refused, ...snapshots];
+  });
+}
+
+const HELD_BACK = ". Packets that the cut has held back arrive now";
+
 // What the words of a fault mean, at its beginning and at its end.
 const FAULTS = [
-  [/^isolate (n\d+)$/, "WHO is cut off from the other nodes", "WHO is connected again"],
-  [/^cut (n\d+-n\d+)$/, "The link WHO is cut", "The link WHO works again"],
+  [/^isolate (n\d+), dropping$/, "WHO is cut off from the other nodes", "WHO is connected again"],
+  [/^isolate (n\d+)$/, "WHO is cut off from the other nodes", `WHO is connected again${HELD_BACK}`],
+  [/^cut (n\d+->?n\d+), dropping$/, "The link WHO is cut", "The link WHO works again"],
+  [/^cut (n\d+->?n\d+)$/, "The link WHO is cut", `The link WHO works again${HELD_BACK}`],
+  [/^stop (timers)$/, "The election WHO stand still", "The election WHO run again"],
   [/^kill (n\d+)$/, "WHO crashes", "WHO starts again"],
   [
     /^power failure after the vote of (n\d+)$/,
@@ -127,25 +208,29 @@ export function ofFaults(recording) {
   }));
 }
 
-// Messages that a node had in its log before it was down, and no longer has afterwards.
-function ofForgotten(recording) {
-  return recording.progress.flatMap((all, node) =>
-    all.slice(1).flatMap((now, place) => {
-      const before = all[place];
-      const wasDown = recording.roles[node].some(
+// The entries that a node had in its log before it was down, and no longer has: [{ at, entry }].
+function erased(recording, node) {
+  const all = recording.progress[node];
+  return all.slice(1).flatMap((now, place) => {
+    const before = all[place];
+    const wasDown =
+      recording.role(node, now.at).role === "down" ||
+      recording.roles[node].some(
         ({ role, at }) => role === "down" && at >= before.at && at <= now.at,
       );
-      const lost = Array.from(
-        { length: wasDown ? Math.max(0, before.last - now.last) : 0 },
-        (_, at) => recording.entry(node, now.last + 1 + at, before.at),
-      );
-      const names = lost.flatMap(
-        (entry) => recording.names.get(`${entry?.term}:${entry?.index}`) ?? [],
-      );
-      return names.map((name) => ({
-        at: now.at,
-        words: `The disk of ${recording.name(node)} does not have “${name}”.`,
-      }));
+    const count = wasDown ? Math.max(0, before.last - now.last) : 0;
+    const entry = (at) => recording.entry(node, now.last + 1 + at, before.at);
+    return Array.from({ length: count }, (_, at) => ({ at: now.at, entry: entry(at) }));
+  });
+}
+
+function ofErased(recording) {
+  return recording.nodes.flatMap(({ name }, node) =>
+    erased(recording, node).flatMap(({ at, entry }) => {
+      const body = recording.names.get(`${entry?.term}:${entry?.index}`);
+      return body === undefined
+        ? []
+        : { at, words: `${name} loses “${body}”, which was only in its memory.` };
     }),
   );
 }
@@ -155,10 +240,12 @@ function ofReplaced(recording) {
   return recording.entries.flatMap((entries, node) => {
     const log = new Map();
     const told = [];
+    const lost = erased(recording, node).map(({ entry }) => `${entry?.term}:${entry?.index}`);
     for (const entry of entries) {
       const old = log.get(entry.index);
       log.set(entry.index, entry);
       if (old === undefined || old.term === entry.term || old.term === 0) continue;
+      if (lost.includes(`${old.term}:${old.index}`)) continue;
       const name = recording.names.get(`${old.term}:${old.index}`);
       const what = name === undefined ? `its entry ${old.index}` : `“${name}”`;
       const words = `${recording.name(node)} replaces ${what} by the entry of the new leader.`;
@@ -230,7 +317,8 @@ export function momentsOf(recording) {
     ...ofVotes(recording),
     ...ofRoles(recording),
     ...ofReplaced(recording),
-    ...ofForgotten(recording),
+    ...ofErased(recording),
+    ...ofRepairs(recording),
     ...ofEntries(recording),
     ...ofCalls(recording),
   ];
@@ -258,7 +346,7 @@ export class Pace {
   constructor(recording, moments, from, to) {
     // The picture of a queue has no messages between nodes.
     const messages = (recording.queueStory ? [] : recording.messages)
-      .filter((rpc) => rpc.entries !== null || rpc.isVote)
+      .filter((rpc) => rpc.entries !== null || rpc.isVote || rpc.kind === "snapshot")
       .slice(-MOST_MESSAGES);
     const busy = messages.flatMap((rpc) => [rpc.sent, rpc.received ?? rpc.sent]);
     const times = [from, ...busy, ...moments.map((moment) => moment.at), to];

@@ -10,7 +10,7 @@ const MARGIN = 250_000;
 const SPEEDS = [0.5, 1, 2, 4];
 const LEGENDS = {
   cluster:
-    "Boxes are entries of the logs, solid when they are committed. “term 2” is the first entry of the leader in that term, and … stands for entries that are left out. Colours are terms. A ring shows how long a follower still waits for its leader.",
+    "Boxes are entries of the logs, solid when they are committed. A bar below an entry means that it is on disk. “term 2” is the first entry of the leader in that term, and … stands for entries that are left out. Colours are terms. A ring shows how long a follower still waits for its leader. A bar across a link holds messages back.",
   queue:
     "A dashed message is hidden until its timer runs out, and “2×” counts its deliveries. A line leads to the worker that has received it.",
 };

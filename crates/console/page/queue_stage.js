@@ -3,7 +3,8 @@
 import { drawn } from "./elements.js";
 import { shortened } from "./log_grid.js";
 import { inOrder, ofCalls, ofFaults, ofRoles } from "./moments.js";
-import { drawCall, isNarrowStage } from "./stage.js";
+import { drawCall } from "./stage.js";
+import { isNarrowStage } from "./stage_layout.js";
 
 const ITEM = { width: 136, height: 68, gap: 10 };
 const QUEUE_HEIGHT = 118;

@@ -5,12 +5,12 @@ import { QueueStory } from "./queue_story.js";
 import { Recording } from "./recording.js";
 
 export class RecordedLesson {
-  // The recorded steps: { seen, start, sends, receives, changes, recording }.
+  // The recorded steps: { seen, start, sends, receives, changes, held, snapshots, recording }.
   constructor(lesson, steps) {
     const names = new Map();
     const story = lesson.picture === "queue" ? new QueueStory(lesson.queues) : null;
     this.steps = steps.map((step, number) => {
-      const recording = new Recording(step.recording);
+      const recording = new Recording(step.recording, step, steps[number - 1]?.held);
       const calls = { ...step, sends: structuredClone(step.sends) };
       addCalls(recording, calls, names);
       story?.add(recording, step.start, calls, number);

@@ -23,7 +23,8 @@ function entriesOf(words) {
 }
 
 export class Recording {
-  constructor(data) {
+  // The simulator also knows the snapshots, and the links that hold messages at the start and at the end.
+  constructor(data, { held = [], snapshots = [] } = {}, heldBefore = []) {
     this.nodes = data.nodes;
     this.end = data.end;
     this.clockError = data.clock_error;
@@ -35,6 +36,13 @@ export class Recording {
     this.roles = of(data.roles);
     this.progress = of(data.progress);
     this.entries = of(data.entries);
+    this.snapshots = of(snapshots);
+    const place = (wanted) => data.nodes.findIndex(({ name }) => name === wanted);
+    [this.heldBefore, this.held] = [heldBefore, held].map((links) =>
+      links
+        .map(({ from, to, messages }) => ({ from: place(from), to: place(to), messages }))
+        .filter(({ from, to }) => from >= 0 && to >= 0),
+    );
     this.messages = data.rpcs
       .filter((rpc) => SHOWN.test(rpc.kind))
       .map((rpc) => ({
@@ -80,6 +88,22 @@ export class Recording {
     return latest(this.progress[node], time) ?? { last: 0, durable: 0, committed: 0, applied: 0 };
   }
 
+  // The last entry that a node has only in its snapshot.
+  purged(node, time) {
+    return this.snapshots[node].findLast(({ at }) => at <= time)?.index ?? 0;
+  }
+
+  // The descriptions of the active faults.
+  faultsAt(time) {
+    const active = this.faults.filter(({ from, to }) => from <= time && (to === null || time < to));
+    return active.map(({ words }) => words);
+  }
+
+  whyDown(node, time) {
+    const has = (fault) => this.faultsAt(time).includes(`${fault} ${this.name(node)}`);
+    return has("power failure on") ? "no power" : has("kill") ? "crashed" : null;
+  }
+
   // The entry with this index in the log of a node: { term, command }, with neither if it is older than the recording.
   entry(node, index, time) {
     if (index > this.positions(node, time).last || index < 1) return null;
@@ -106,6 +130,7 @@ export class Recording {
   patience(node, time) {
     const { role } = this.role(node, time);
     if (role !== "follower" || this.electionTimeout === 0) return null;
+    if (this.faultsAt(time).includes("stop timers")) return null;
     const heard = this.heard[node];
     const count = countUntil(heard, time);
     const since = count === 0 ? 0 : time - heard[count - 1].at;

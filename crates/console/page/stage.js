@@ -2,116 +2,11 @@
 
 import { drawn } from "./elements.js";
 import { drawLogs, shortened, termColour } from "./log_grid.js";
+import { between, layoutOf, RING } from "./stage_layout.js";
 
 const RADIUS = 34;
-const RING = 42;
 // A message that does not arrive is seen for so long, in milliseconds of the replay.
 const LOST_MILLIS = 1500;
-
-// The height of a node on a narrow screen.
-const ROW = 124;
-
-// More than three nodes lie on a ring, so that no link runs behind another node.
-function ring(count) {
-  const [across, down] = [165, 40 + 14 * count];
-  const middle = down + 90;
-  const places = Array.from({ length: count }, (_, at) => {
-    const angle = (2 * Math.PI * at) / count - Math.PI / 2;
-    const [x, y] = [430 + across * Math.cos(angle), middle + down * Math.sin(angle)];
-    const [left, right] = [x - RING - 12, x + RING + 12];
-    if (Math.abs(Math.cos(angle)) < 0.1)
-      return {
-        x,
-        y,
-        name: [x, y < middle ? y - 70 : y + 66, "middle"],
-        call: [right, y + 5, "start"],
-      };
-    const [side, anchor] = x > 430 ? [right, "start"] : [left, "end"];
-    return { x, y, name: [side, y + 4, anchor], call: [side, y - 18, anchor] };
-  });
-  return { width: 860, height: middle + down + (count % 2 === 0 ? 96 : 60), places };
-}
-
-const TRIANGLE = {
-  width: 860,
-  height: 292,
-  places: [
-    {
-      x: 430,
-      y: 60,
-      name: [484, 62, "start"],
-      call: [364, 56, "end"],
-      box: [374, 6, 330, 108],
-      label: [694, 26, "end"],
-    },
-    {
-      x: 274,
-      y: 230,
-      name: [220, 232, "end"],
-      call: [4, 166, "start"],
-      box: [0, 176, 330, 108],
-      label: [10, 196, "start"],
-    },
-    {
-      x: 586,
-      y: 230,
-      name: [640, 232, "start"],
-      call: [856, 166, "end"],
-      box: [530, 176, 330, 108],
-      label: [850, 196, "end"],
-    },
-  ],
-};
-
-// It has no room beside the nodes, so the requests of clients stand below them.
-const NARROW_TRIANGLE = {
-  width: 460,
-  height: 306,
-  calls: [230, 300, "middle"],
-  places: [
-    { x: 230, y: 84, name: [230, 18, "middle"], box: [110, 0, 240, 132], label: [342, 122, "end"] },
-    {
-      x: 112,
-      y: 186,
-      name: [112, 244, "middle"],
-      box: [0, 140, 224, 128],
-      label: [8, 160, "start"],
-    },
-    {
-      x: 348,
-      y: 186,
-      name: [348, 244, "middle"],
-      box: [236, 140, 224, 128],
-      label: [452, 160, "end"],
-    },
-  ],
-};
-
-// The places of the nodes. On a narrow screen, more than three lie below each other.
-function layout(count, isNarrow) {
-  if (count === 3) return isNarrow ? NARROW_TRIANGLE : TRIANGLE;
-  if (!isNarrow) return ring(count);
-  const places = Array.from({ length: count }, (_, at) => ({
-    x: 80,
-    y: 62 + ROW * at,
-    name: [138, 40 + ROW * at, "start"],
-    call: [138, 104 + ROW * at, "start"],
-    box: [0, ROW * at + 4, 460, ROW - 8],
-    label: [450, ROW * at + 24, "end"],
-    bend: 1,
-  }));
-  return { width: 460, height: ROW * count, places };
-}
-
-// A point of the way between two nodes. Where nodes lie below each other, ways pass those between them.
-function between(places, a, b, share) {
-  const [from, to] = [places[a], places[b]];
-  const bend = from.bend && Math.abs(from.y - to.y) > ROW ? -56 : 0;
-  return {
-    x: from.x + (to.x - from.x) * share + bend * 4 * share * (1 - share) * 0.5,
-    y: from.y + (to.y - from.y) * share,
-  };
-}
 
 // A box around each node where there is room for one, or else one shape behind all nodes of a zone.
 function drawZones(svg, nodes, places) {
@@ -142,7 +37,8 @@ function drawZones(svg, nodes, places) {
 function drawLinks(svg, recording, places, time) {
   const pairs = places.flatMap((_, a) => places.slice(a + 1).map((__, at) => [a, a + 1 + at]));
   for (const [a, b] of pairs) {
-    const isCut = recording.isCut(a, b, time) || recording.isCut(b, a, time);
+    const [there, back] = [recording.isCut(a, b, time), recording.isCut(b, a, time)];
+    const isCut = there || back;
     const points = Array.from({ length: 13 }, (_, at) => between(places, a, b, at / 12));
     const line = points.map(({ x, y }) => `${x.toFixed(1)},${y.toFixed(1)}`).join(" ");
     const isSlow = recording.isSlow?.(a, b) ?? false;
@@ -154,7 +50,33 @@ function drawLinks(svg, recording, places, time) {
       drawn("polyline", { class: "grip", points: line, "data-link": names }),
     );
     const middle = points[6];
+    if (there !== back) drawArrow(svg, middle, there ? points[7] : points[5]);
     if (isCut) svg.append(drawn("text", { class: "cut-mark", x: middle.x, y: middle.y + 9 }, "✕"));
+  }
+}
+
+// The direction that is cut: an arrow that ends at the cross.
+function drawArrow(svg, { x, y }, towards) {
+  const degrees = (Math.atan2(towards.y - y, towards.x - x) * 180) / Math.PI;
+  const transform = `translate(${x} ${y}) rotate(${degrees})`;
+  svg.append(drawn("path", { class: "cut-way", d: "M-13 0 L-29 -8 V8 Z", transform }));
+}
+
+// A bar before the receiver of each link that holds messages, with the number of those that wait.
+function drawGates(svg, recording, places, time) {
+  const held = time < recording.start + 1 ? recording.heldBefore : recording.held;
+  for (const { from, to, messages } of held ?? []) {
+    const [start, end] = [places[from], places[to]];
+    const length = Math.hypot(end.x - start.x, end.y - start.y);
+    const { x, y } = between(places, from, to, 1 - (RING + 16) / length);
+    const degrees = (Math.atan2(end.y - start.y, end.x - start.x) * 180) / Math.PI;
+    const transform = `translate(${x} ${y}) rotate(${degrees})`;
+    svg.append(drawn("path", { class: "gate", d: "M11 -7 V7", transform }));
+    if (messages.length === 0) continue;
+    svg.append(
+      drawn("circle", { class: "waiting", cx: x, cy: y, r: 10 }),
+      drawn("text", { class: "on-leader", x, y: y + 5, "text-anchor": "middle" }, messages.length),
+    );
   }
 }
 
@@ -164,7 +86,8 @@ function label(recording, message) {
     if (!message.isReply) return message.kind === "prevote" ? "pre-vote?" : "vote?";
     return message.words === "granted" ? "yes" : "no";
   }
-  if (message.kind === "append answer") return "on disk";
+  if (message.kind === "append answer") return message.words === "refused" ? "no" : "ok";
+  if (message.kind === "snapshot") return "snapshot";
   if (message.entries === null) return "";
   const { from, to } = message.entries;
   const name = recording.names.get(`${message.term}:${to}`);
@@ -179,6 +102,7 @@ function progressOf(recording, pace, message, time) {
   const waited = recording.isCut(from, to, sent);
   // Most messages arrived long ago.
   if (time < sent || (received !== null && time > received)) return null;
+  if (received === null && sent < recording.start) return null;
   const now = pace.toReplay(time);
   const left = pace.toReplay(sent);
   if (received === null || waited) {
@@ -198,7 +122,10 @@ function drawMessages(svg, recording, pace, places, time) {
   for (const message of recording.messages) {
     if (message.sent > time) break;
     const { from, to } = message;
-    const isSmall = !message.isVote && message.entries === null && message.kind !== "append answer";
+    const isSmall =
+      !message.isVote &&
+      message.entries === null &&
+      !/^(append answer|snapshot)$/.test(message.kind);
     const way = progressOf(recording, pace, message, time);
     // Whoever asks in vain for votes does so again and again.
     if (way === null || (way.isHeld && message.isVote)) continue;
@@ -291,7 +218,7 @@ function drawNode(svg, recording, place, node, time) {
       ? "old leader"
       : isNew
         ? "is starting"
-        : ROLES[role];
+        : (role === "down" && recording.whyDown?.(node, time)) || ROLES[role];
   svg.append(
     drawn(
       "text",
@@ -304,7 +231,7 @@ function drawNode(svg, recording, place, node, time) {
       "text",
       { class: "note", x: nameX, y: nameY + 18, "text-anchor": anchor },
       [
-        recording.isUnknown?.(node) ? [] : `term ${term}`,
+        recording.isUnknown?.(node) || (role === "down" && term === 0) ? [] : `term ${term}`,
         place.box ? [] : `zone ${recording.nodes[node].zone}`,
       ]
         .flat()
@@ -342,21 +269,15 @@ function drawCalls(svg, recording, places, common, time) {
     );
 }
 
-// It has no width yet when it is drawn before it is shown.
-export const isNarrowStage = (svg) => (svg.clientWidth || innerWidth) < 520;
-
 // Draws a moment of a recording, or the present, which is a recording without messages.
 export function drawStage(svg, recording, pace, time) {
-  const { width, height, calls, places: free } = layout(recording.nodes.length, isNarrowStage(svg));
-  // Nodes of a zone lie beside each other.
   const { nodes } = recording;
-  const byZone = [...nodes].sort((a, b) => a.zone.localeCompare(b.zone));
-  const places = nodes.map((node) => free[byZone.indexOf(node)]);
-
+  const { width, height, calls, places } = layoutOf(svg, nodes);
   svg.replaceChildren();
   drawZones(svg, nodes, places);
   drawLinks(svg, recording, places, time);
   drawMessages(svg, recording, pace, places, time);
+  drawGates(svg, recording, places, time);
   for (const [node, place] of places.entries()) drawNode(svg, recording, place, node, time);
   drawCalls(svg, recording, places, calls, time);
   const bottom = drawLogs(svg, recording, time, { top: height, width });

@@ -1,20 +1,23 @@
 //! Pages that are one HTML file and work without a node: lessons with their recordings, and the sandbox.
 
-use serde_json::json;
-use zonemq_lessons::{Course, recording};
+use serde_json::{Value, json};
+use zonemq_lessons::{BUNDLED, Course, EXERCISES, Exercise, Rule, recording};
 
 macro_rules! files {
     ($($name:literal)+) => { [$(include_str!(concat!("../page/", $name))),+] };
 }
 
 const STYLES: [&str; 5] = files!("../../report/page/colours.css" "../../report/page/controls.css" "console.css" "stage.css" "lesson.css");
-/// The modules of the player, each after those that it imports.
-const PLAYER: [&str; 11] = files! {
-    "elements.js" "recording.js" "moments.js" "log_grid.js" "stage.js" "queue_story.js" "queue_stage.js" "player.js"
-    "lesson_calls.js" "recorded_lesson.js" "verdict.js"
+/// The modules that play lessons, each after those that it imports.
+const PLAYER: [&str; 16] = files! {
+    "elements.js" "recording.js" "moments.js" "log_grid.js" "stage_layout.js" "stage.js" "queue_story.js" "queue_stage.js"
+    "player.js" "lesson_calls.js" "recorded_lesson.js" "verdict.js" "question.js" "contrast.js" "lesson.js" "course.js"
 };
-const LECTURE: [&str; 4] = files!("question.js" "contrast.js" "lesson.js" "lecture.js");
-const SANDBOX: [&str; 2] = files!("script.js" "sandbox.js");
+const LECTURE: [&str; 1] = files!("lecture.js");
+const SANDBOX: [&str; 6] = files! {
+    "sandbox/script.js" "sandbox/simulator.js" "sandbox/actions.js" "sandbox/targets.js" "sandbox/sandbox.js"
+    "sandbox/views.js"
+};
 
 /// A module as a part of one script, in which all names are known.
 fn joined(module: &str) -> String {
@@ -31,7 +34,9 @@ fn joined(module: &str) -> String {
     text
 }
 
-fn page(frame: &str, modules: &[&str], data: &str) -> String {
+/// `recorded` is the JSON of the recordings, and `data` an object with all else that the page reads.
+fn page(frame: &str, modules: &[&str], recorded: &str, data: &Value) -> String {
+    let data = format!("[{data},{recorded}]");
     let script: String = PLAYER
         .iter()
         .chain(modules)
@@ -46,32 +51,47 @@ fn page(frame: &str, modules: &[&str], data: &str) -> String {
 
 /// The lecture file of the bundled lessons.
 pub fn lecture_page() -> String {
-    lecture_of(&Course::bundled(), |name| {
-        recording(name).map(str::to_owned)
-    })
+    lecture_of(&Course::bundled(), bundled_recording)
 }
 
-/// The lecture file of a course. `recording` returns JSON, like [`zonemq_lessons::recording`].
-pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
+fn bundled_recording(name: &str) -> Option<String> {
+    recording(name).map(str::to_owned)
+}
+
+/// The recordings of a course as a JSON object.
+fn recordings(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
     let names = course
         .lessons
         .iter()
         .flat_map(|lesson| [lesson.name.clone(), format!("{}-without", lesson.name)]);
     let recorded = names.filter_map(|name| Some(format!("{}:{}", json!(name), recording(&name)?)));
-    let recorded = recorded.collect::<Vec<_>>().join(",");
-    let data = format!(
-        "{{\"course\":{},\"recorded\":{{{recorded}}}}}",
-        json!(course)
-    );
-    page(include_str!("../page/lecture.html"), &LECTURE, &data)
+    format!("{{{}}}", recorded.collect::<Vec<_>>().join(","))
 }
 
-/// The page of `zonemq sandbox`, which begins with this script.
-pub fn sandbox_page(script: &str) -> String {
-    let data = json!({ "course": Course::of(Vec::new()), "script": script });
+/// The lecture file of a course. `recording` returns JSON, like [`zonemq_lessons::recording`].
+pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
+    let frame = include_str!("../page/lecture.html");
     page(
-        include_str!("../page/sandbox.html"),
+        frame,
+        &LECTURE,
+        &recordings(course, recording),
+        &json!({ "course": course }),
+    )
+}
+
+/// The page of `zonemq sandbox`, which begins with this script. It also has the bundled lessons and exercises.
+pub fn sandbox_page(script: &str) -> String {
+    let course = Course::bundled();
+    let exercises: Vec<Exercise> = EXERCISES
+        .iter()
+        .filter_map(|(name, _)| Exercise::named(name))
+        .collect();
+    let data = json!({ "course": course, "files": BUNDLED, "exercises": exercises, "rules": Rule::ALL, "script": script });
+    let frame = include_str!("../page/sandbox/sandbox.html");
+    page(
+        frame,
         &SANDBOX,
-        &data.to_string(),
+        &recordings(&course, bundled_recording),
+        &data,
     )
 }

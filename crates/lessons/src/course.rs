@@ -19,16 +19,19 @@ macro_rules! files {
         &[$(($name, include_str!(concat!("../", $folder, "/", $name, $end)))),+]
     };
 }
+pub(crate) use files;
 
 /// The name and the file of each bundled lesson, in their recommended order.
 pub const BUNDLED: &[(&str, &str)] = files! { "course", ".toml":
     "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
-    "replacement" "vote"
+    "replacement" "vote" "split-vote" "log-repair" "old-term" "stale-read" "snapshot"
 };
 
 const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
     "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
     "replacement" "vote" "minority-without" "election-without" "power-without" "vote-without"
+    "split-vote" "log-repair" "old-term" "stale-read" "snapshot" "split-vote-without" "stale-read-without"
+    "snapshot-without"
 };
 
 /// Lessons with their common settings, for a page.
@@ -64,7 +67,7 @@ impl Course {
     }
 }
 
-fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+pub(crate) fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
     files
         .iter()
         .find(|(known, _)| *known == name)
@@ -87,7 +90,7 @@ mod tests {
     use serde::de::IgnoredAny;
 
     use super::*;
-    use crate::{Action, Check, RecordedStep, Step, Story, Timing};
+    use crate::{Action, Check, Control, RecordedStep, Step, Story, Timing};
 
     fn lessons() -> Vec<Lesson> {
         BUNDLED
@@ -188,6 +191,7 @@ mod tests {
                         is_broken = !matches!(fault.timing, Timing::Brief { .. });
                     }
                     Action::Heal => is_broken = false,
+                    Action::Control(Control::Hold { .. } | Control::StopTimers) => is_broken = true,
                     _ => {}
                 }
             }

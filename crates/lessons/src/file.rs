@@ -1,18 +1,20 @@
-//! Reads a lesson or a script from its file. `docs/teaching.md` describes the format.
+//! Reads a lesson or a script from its file. `docs/scripts.md` describes the format.
+
+use std::num::NonZero;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use crate::step_file::ParsedStep;
-use crate::{Action, Contrast, Lesson, Picture, Question, Rule};
+use crate::{Action, Contrast, GUARANTEES, Lesson, Picture, Question, Rule};
 
 /// The largest file.
 pub const MAX_FILE_BYTES: usize = 256 << 10;
 /// The most steps in a file. Each action in the sandbox runs all earlier ones again.
 const MAX_STEPS: usize = 100;
-/// The picture has no room for more new nodes.
-const MAX_NEW_NODES: usize = 4;
-/// The cluster of the simulator.
-const NODES: usize = 3;
+/// The picture has no room for more nodes.
+const MAX_NODES: usize = 7;
+const DEFAULT_VOTERS: u8 = 3;
 
 /// Why a file is not a lesson.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,8 +30,16 @@ pub enum FileError {
     #[error("it has {0} steps, and at most {MAX_STEPS} are possible")]
     TooManySteps(usize),
     /// It adds too many nodes.
-    #[error("it adds more than {MAX_NEW_NODES} nodes")]
-    TooManyNodes,
+    #[error("it adds more than {0} nodes")]
+    TooManyNodes(usize),
+    /// The cluster has another size than zonemq's clusters.
+    #[error("`voters` is 3 or 5, and not {0}")]
+    Voters(u8),
+    /// The key `code` cannot become a link.
+    #[error(
+        "`code` is an address that begins with https://, or a path in zonemq's repository that begins with crates/"
+    )]
+    Code,
     /// A step names a node that does not exist by then.
     #[error("step {step} names n{node}, but the nodes are n1 to n{nodes}")]
     NoSuchNode {
@@ -37,6 +47,9 @@ pub enum FileError {
         node: u64,
         nodes: usize,
     },
+    /// An exercise asks for something that is never judged.
+    #[error("there is no guarantee {0:?}: `breaks` is one of {known}", known = GUARANTEES.join(", "))]
+    NoSuchGuarantee(String),
     /// Both sides of the contrast would lack a rule.
     #[error(
         "a lesson with [contrast] runs with all rules first: remove the key `without` at the top"
@@ -55,6 +68,9 @@ struct WrittenLesson {
     /// Whether the texts are true for clusters of any size.
     #[serde(default)]
     any_size: bool,
+    voters: Option<u8>,
+    entries_per_message: Option<NonZero<u8>>,
+    code: Option<String>,
     seed: Option<u64>,
     without: Option<Rule>,
     contrast: Option<Contrast>,
@@ -62,37 +78,51 @@ struct WrittenLesson {
     step: Vec<toml::Spanned<toml::Table>>,
 }
 
-/// Parses a file. `name` identifies the lesson in addresses.
-pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
+fn wrong(text: &str, start: usize, problem: &str) -> FileError {
+    let before = text.bytes().take(start);
+    FileError::Wrong {
+        line: before.filter(|byte| *byte == b'\n').count() + 1,
+        problem: problem.to_owned(),
+    }
+}
+
+/// Reads the keys of a file.
+pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, FileError> {
     if text.len() > MAX_FILE_BYTES {
         return Err(FileError::TooLarge);
     }
-    let wrong = |start: usize, problem: &str| FileError::Wrong {
-        line: text
-            .bytes()
-            .take(start)
-            .filter(|byte| *byte == b'\n')
-            .count()
-            + 1,
-        problem: problem.to_owned(),
-    };
-    let written: WrittenLesson = toml::from_str(text)
-        .map_err(|error| wrong(error.span().map_or(0, |span| span.start), error.message()))?;
+    toml::from_str(text).map_err(|error| {
+        let start = error.span().map_or(0, |span| span.start);
+        wrong(text, start, error.message())
+    })
+}
+
+/// Parses a file. `name` identifies the lesson in addresses.
+pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
+    let written: WrittenLesson = from_toml(text)?;
     if written.step.len() > MAX_STEPS {
         return Err(FileError::TooManySteps(written.step.len()));
     }
     if written.without.is_some() && written.contrast.is_some() {
         return Err(FileError::TwoRules);
     }
-    let (mut steps, mut questions, mut nodes) = (Vec::new(), Vec::new(), NODES);
+    let voters = written.voters.unwrap_or(DEFAULT_VOTERS);
+    if ![3, 5].contains(&voters) {
+        return Err(FileError::Voters(voters));
+    }
+    let is_link = |code: &String| code.starts_with("https://") || code.starts_with("crates/");
+    if !written.code.iter().all(is_link) {
+        return Err(FileError::Code);
+    }
+    let (mut steps, mut questions, mut nodes) = (Vec::new(), Vec::new(), usize::from(voters));
     for (table, number) in written.step.into_iter().zip(1..) {
         let start = table.span().start;
         let parsed = ParsedStep::parse(table.into_inner());
         let parsed =
-            parsed.map_err(|problem| wrong(start, &format!("step {number}: {problem}")))?;
+            parsed.map_err(|problem| wrong(text, start, &format!("step {number}: {problem}")))?;
         nodes += usize::from(matches!(parsed.step.act, Action::AddNode));
-        if nodes > NODES + MAX_NEW_NODES {
-            return Err(FileError::TooManyNodes);
+        if nodes > MAX_NODES {
+            return Err(FileError::TooManyNodes(MAX_NODES - usize::from(voters)));
         }
         if let Some(&node) = parsed
             .nodes
@@ -118,8 +148,12 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
         name: name.to_owned(),
         title: written.title.unwrap_or_else(|| name.to_owned()),
         goal: written.goal,
-        nodes: (!written.any_size).then_some(NODES),
+        nodes: (!written.any_size).then_some(voters.into()),
+        voters,
+        entries_per_message: written.entries_per_message,
+        code: written.code,
         is_simulated: written.without.is_some()
+            || written.entries_per_message.is_some()
             || steps
                 .iter()
                 .any(|step| step.via.is_some() || step.act.needs_simulator()),
@@ -224,6 +258,23 @@ mod tests {
             (
                 after_wait("do = \"wait\"\nquestion = \"?\"\nanswers = [\"a\"]\nright = \"b\""),
                 "one of `answers`",
+            ),
+            ("voters = 4".to_owned(), "`voters` is 3 or 5"),
+            (
+                "code = \"javascript:alert(1)\"".to_owned(),
+                "begins with https://",
+            ),
+            (
+                after_wait("do = \"time-out\"\ntarget = \"n2,n4\""),
+                "step 2 names n4",
+            ),
+            (
+                after_wait("do = \"hold\"\ntarget = \"n2->n2\""),
+                "two nodes, such as",
+            ),
+            (
+                after_wait("do = \"crash\"\ntarget = \"n2\"\ncut = \"drop\""),
+                "`cut` has no meaning",
             ),
             (wait.repeat(MAX_STEPS + 1), "it has 101 steps"),
             (

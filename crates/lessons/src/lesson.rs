@@ -1,10 +1,12 @@
 //! The parts of a lesson.
 
+use std::num::NonZero;
+
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
-use zonemq_scenario::{Kind, Links, Target};
+use zonemq_scenario::{Cut, Kind, Links, Target};
 
-use crate::Rule;
+use crate::{Rule, Verb};
 
 /// A lesson, or a script of the sandbox, which is a lesson without texts.
 #[derive(Clone, Debug, Serialize)]
@@ -17,6 +19,15 @@ pub struct Lesson {
     pub goal: String,
     /// The number of voters that the lesson requires; `None` allows any number.
     pub nodes: Option<usize>,
+    /// The number of nodes with which the simulator begins.
+    #[serde(skip)]
+    pub voters: u8,
+    /// The most entries in one message of a leader, if that is not the server's own limit.
+    #[serde(skip)]
+    pub entries_per_message: Option<NonZero<u8>>,
+    /// The code of its rule: an `https` address, or a path in zonemq's repository and, after `#`, a text in that file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
     /// Whether only the simulator can run it. Everybody else shows its recording.
     pub is_simulated: bool,
     pub picture: Picture,
@@ -87,6 +98,9 @@ pub struct Step {
     pub title: String,
     /// The text below it, before the action.
     pub says: String,
+    /// The value of `do`.
+    #[serde(skip)]
+    pub verb: Verb,
     pub act: Action,
     /// The id of the node that receives the requests, if the step names one.
     #[serde(skip)]
@@ -133,6 +147,45 @@ pub enum Action {
     Receive(Receive),
     /// Deletes the message with this body, with the receipt handle of its last delivery.
     Delete { queue: Queue, body: String },
+    /// Takes a decision that is usually left to the nodes or to the network.
+    Control(Control),
+}
+
+/// What only the simulator can decide.
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "how", rename_all = "snake_case")]
+#[allow(missing_docs, reason = "plain data")]
+pub enum Control {
+    /// The election timeout of these nodes expires now.
+    TimeOut {
+        who: Target,
+    },
+    /// No node starts an election by itself any more.
+    StopTimers,
+    StartTimers,
+    /// Raft's messages on these links wait from now on.
+    Hold {
+        #[serde(skip)]
+        links: Links,
+        /// Whether votes and replies still pass.
+        only_entries: bool,
+    },
+    /// The first waiting message of each link arrives.
+    Deliver(#[serde(skip)] Links),
+    /// The first waiting message of each link is lost.
+    Drop(#[serde(skip)] Links),
+    /// All waiting messages arrive, and further ones pass.
+    Release(#[serde(skip)] Links),
+    /// Ends the cuts of single links.
+    Repair(#[serde(skip)] Links),
+    /// These nodes take a snapshot, and discard the entries that it covers.
+    Snapshot {
+        who: Target,
+    },
+    /// Removes a node from the cluster.
+    RemoveNode {
+        who: Target,
+    },
 }
 
 /// A fault as in a scenario, with the timing that a step gives it. Roles are those at the time of the step.
@@ -142,6 +195,8 @@ pub struct FaultStep {
     pub kind: Kind,
     pub target: Links,
     pub timing: Timing,
+    /// What happens to the packets, if it cuts links.
+    pub cut: Cut,
 }
 
 /// When the fault of a step begins and ends.
@@ -270,6 +325,8 @@ pub enum Check {
     /// There is a new leader in a later term.
     #[serde(rename = "another_leads")]
     NewLeader,
+    /// No running node leads at the end of the step.
+    NoLeader,
     /// The new leader is not the node that missed a message.
     #[serde(rename = "complete_leads")]
     UpToDateLeader,
@@ -279,6 +336,8 @@ pub enum Check {
     /// These messages were received. The last message without acknowledgement may also have been.
     #[serde(rename = "came_at_least")]
     ReceivedAtLeast { bodies: Vec<String> },
+    /// The request for messages has failed.
+    ReceiveFailed,
     /// No message was received.
     #[serde(rename = "nothing_came")]
     ReceivedNothing,
@@ -326,9 +385,13 @@ impl Action {
         match self {
             Action::Fault { fault, .. } => {
                 !fault.kind.runs_on_processes()
+                    || fault.cut == Cut::Drop
                     || !matches!(fault.target, Links::Of(Target::Leader | Target::Follower))
             }
-            Action::Restart { .. } | Action::Reconnect { .. } | Action::Wait { .. } => true,
+            Action::Restart { .. }
+            | Action::Reconnect { .. }
+            | Action::Wait { .. }
+            | Action::Control(_) => true,
             _ => false,
         }
     }

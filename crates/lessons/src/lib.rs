@@ -3,26 +3,34 @@
 //! A lesson is a file ([`parse`]), and the bundled ones are in `course/`. A script of the sandbox has the same format.
 //! `zonemq learn` shows lessons in the terminal, the console shows them in a browser, and the simulator records them.
 //! Each carries out the actions of a [`Step`] itself. [`Notes::evaluate`] checks the results for the terminal and
-//! the simulator.
+//! the simulator. An [`Exercise`] grades a script, and the bundled ones are in `exercises/`.
 
 mod course;
+mod exercise;
 mod file;
 mod lesson;
+mod link;
 mod outcome;
 mod recorded;
 mod rule;
 mod step_file;
+mod verb;
 
 pub use self::course::{
     BUNDLED, Course, LEAST_NODES, MESSAGE_GROUP, SENDER_WAITS_SECONDS, named, recording,
 };
+pub use self::exercise::{EXERCISES, Exercise, Grade};
 pub use self::file::{FileError, MAX_FILE_BYTES, parse};
 pub use self::lesson::{
-    Action, Check, Contrast, EntryNode, FaultStep, Lesson, Message, Picture, Question, Queue,
-    Receive, Step, Timing,
+    Action, Check, Contrast, Control, EntryNode, FaultStep, Lesson, Message, Picture, Question,
+    Queue, Receive, Step, Timing,
 };
+pub use self::link::{DamagedLink, script_in_link};
 pub use self::outcome::{
     Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent,
 };
-pub use self::recorded::{BrokenGuarantee, RecordedStep, Story};
+pub use self::recorded::{
+    BrokenGuarantee, GUARANTEES, HeldLink, RecordedStep, SnapshotMark, Story,
+};
 pub use self::rule::{Definition, Rule};
+pub use self::verb::Verb;

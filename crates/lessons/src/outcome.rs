@@ -109,6 +109,8 @@ pub enum Answer {
     Acknowledged,
     /// No response in time, or one that does not say what happened.
     Unknown,
+    /// None yet: the sender goes on waiting during the next steps.
+    Waiting,
     /// An error: the message was certainly not stored.
     #[serde(untagged)]
     Refused(String),
@@ -254,6 +256,10 @@ impl Notes {
             Check::Replaced => self.replaced(nodes),
             Check::Acknowledged => self.acknowledged(nodes),
             Check::NewLeader => self.another_leads(nodes),
+            Check::NoLeader => match leader(nodes) {
+                None => Outcome::Seen(format!("{}.", leads(nodes))),
+                Some(_) => Outcome::Missed(format!("{}.", leads(nodes))),
+            },
             Check::UpToDateLeader => match (self.another_leads(nodes), leader(nodes)) {
                 (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => {
                     Outcome::Missed(words)
@@ -339,6 +345,11 @@ fn joined(nodes: &[NodeView]) -> Outcome {
 }
 
 impl ClientNotes {
+    /// Describes the result of the last send.
+    pub fn describe_last_send(&self) -> String {
+        self.evaluate_last_send(true).unwrap_or_else(|seen| seen)
+    }
+
     /// Checks a result that does not depend on the nodes. Describes what was seen in both cases.
     fn evaluate(&self, check: &Check) -> Result<String, String> {
         let result =
@@ -354,6 +365,10 @@ impl ClientNotes {
                 result(is_equal, description)
             }
             Check::ReceivedAtLeast { bodies } => result(bodies.iter().all(has), description),
+            Check::ReceiveFailed => match self.asked.last().filter(|asked| asked.failed) {
+                Some(asked) => Ok(format!("n{} gave no answer.", asked.through)),
+                None => Err(description),
+            },
             Check::ReceivedNothing => match received {
                 [] => Ok(format!(
                     "no message was received in {}.",
@@ -393,6 +408,7 @@ impl ClientNotes {
                 false,
                 format!("n{through} did not acknowledge {body:?} within {took}."),
             ),
+            Answer::Waiting => return Err(format!("{body:?} waits for an answer of n{through}.")),
             // A rejected sender knows that the message was not stored. That is another lesson.
             Answer::Refused(why) => return Err(format!("{body:?} was rejected: {why}")),
         };

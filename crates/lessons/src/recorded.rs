@@ -9,7 +9,7 @@ use crate::{Asked, Change, Sent};
 pub struct Story<R> {
     /// What each step did.
     pub steps: Vec<RecordedStep<R>>,
-    /// The verdict, after all faults were healed and all queues were drained.
+    /// The verdict, after all faults were healed and all queues were drained. The most important one comes first.
     pub broken: Vec<BrokenGuarantee>,
 }
 
@@ -21,12 +21,28 @@ impl<R> Story<R> {
     }
 }
 
+/// The guarantees that a script can break, the most important one first. Later ones are often consequences.
+pub const GUARANTEES: [&str; 12] = [
+    "no loss",
+    "election safety",
+    "no phantom",
+    "no resurrection",
+    "visibility exclusivity",
+    "no stale read",
+    "leader completeness",
+    "durable votes",
+    "durable before acknowledged",
+    "log matching",
+    "state machine safety",
+    "liveness",
+];
+
 /// A guarantee of the queue or an invariant of Raft that was broken.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BrokenGuarantee {
     /// Its name, for example `no loss`.
     pub guarantee: String,
-    /// The events that prove it.
+    /// What has happened, in one plain sentence.
     pub evidence: String,
     /// The step in which the nodes broke it, from 1; `None` if it showed afterwards.
     pub step: Option<usize>,
@@ -47,8 +63,35 @@ pub struct RecordedStep<R> {
     pub receives: Vec<Asked>,
     /// The deletes and extensions during the step.
     pub changes: Vec<Change>,
+    /// The links that hold messages back at the end of the step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<HeldLink>,
+    /// The beginnings of the logs that snapshots have replaced, ordered by time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub snapshots: Vec<SnapshotMark>,
     /// What the nodes did.
     pub recording: R,
+}
+
+/// One direction of a link that holds messages back.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HeldLink {
+    /// The name of the sender.
+    pub from: String,
+    /// The name of the receiver.
+    pub to: String,
+    /// The waiting messages in words, the next one first.
+    pub messages: Vec<String>,
+}
+
+/// From this time on, a node has the entries up to an index only in its snapshot.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct SnapshotMark {
+    pub at: u64,
+    /// The index of the node in the recording.
+    pub node: usize,
+    pub index: u64,
 }
 
 /// Times in a recording are microseconds.

@@ -14,15 +14,24 @@ pub enum Rule {
     StoreTheVote,
     /// A node votes only for a candidate whose log is at least as up to date as its own.
     CompareLogs,
+    /// Nodes wait for different times before they become candidates.
+    VaryTimeouts,
+    /// A leader answers a read only after a quorum has confirmed that it still leads.
+    ConfirmLeadership,
+    /// A leader sends its snapshot to a follower that needs entries which it has discarded.
+    SendSnapshots,
 }
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 4] = [
+    pub const ALL: [Rule; 7] = [
         Rule::WaitForCommit,
         Rule::SyncBeforeAnswering,
         Rule::StoreTheVote,
         Rule::CompareLogs,
+        Rule::VaryTimeouts,
+        Rule::ConfirmLeadership,
+        Rule::SendSnapshots,
     ];
 
     /// Its name in files and options.
@@ -32,6 +41,9 @@ impl Rule {
             Rule::SyncBeforeAnswering => "sync-before-answering",
             Rule::StoreTheVote => "store-the-vote",
             Rule::CompareLogs => "compare-logs",
+            Rule::VaryTimeouts => "vary-timeouts",
+            Rule::ConfirmLeadership => "confirm-leadership",
+            Rule::SendSnapshots => "send-snapshots",
         }
     }
 
@@ -47,7 +59,18 @@ impl Rule {
             Rule::SyncBeforeAnswering => "Sync before answering",
             Rule::StoreTheVote => "Store a vote before sending it",
             Rule::CompareLogs => "Vote only for an up-to-date log",
+            Rule::VaryTimeouts => "Use different election timeouts",
+            Rule::ConfirmLeadership => "Confirm leadership before a read",
+            Rule::SendSnapshots => "Send a snapshot for discarded entries",
         }
+    }
+
+    /// Whether the log itself can be damaged without it. Reads and progress then mean nothing, and are not judged.
+    pub const fn protects_the_log(self) -> bool {
+        !matches!(
+            self,
+            Rule::VaryTimeouts | Rule::ConfirmLeadership | Rule::SendSnapshots
+        )
     }
 }
 
@@ -64,7 +87,7 @@ const fn define(term: &'static str, means: &'static str) -> Definition {
     Definition { term, means }
 }
 
-pub(crate) const GLOSSARY: [Definition; 11] = [
+pub(crate) const GLOSSARY: [Definition; 13] = [
     define(
         "Raft",
         "the algorithm with which the nodes agree on one log.",
@@ -79,7 +102,7 @@ pub(crate) const GLOSSARY: [Definition; 11] = [
     ),
     define(
         "commit",
-        "an entry is committed once a quorum has it on disk. It is never lost after that.",
+        "an entry is committed, with all entries before it, once the leader that created it has stored it on a quorum. It is never lost after that.",
     ),
     define(
         "term",
@@ -104,6 +127,14 @@ pub(crate) const GLOSSARY: [Definition; 11] = [
     define(
         "joint consensus",
         "a phase in which elections and commits need a quorum of both the old and the new voters.",
+    ),
+    define(
+        "split vote",
+        "an election in which no candidate gets the votes of a quorum.",
+    ),
+    define(
+        "snapshot",
+        "the state of the queues after some entry. It replaces the log up to that entry.",
     ),
     define(
         "visibility timeout",

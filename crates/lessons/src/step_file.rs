@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use zonemq_scenario::{Kind, Links, Target};
+use zonemq_scenario::{Cut, Kind, Links, Target};
 
-use crate::{Action, Check, EntryNode, FaultStep, Message, Question, Queue, Receive, Step, Timing};
+use crate::{
+    Action, Check, Control, EntryNode, FaultStep, Message, Question, Queue, Receive, Step, Timing,
+    Verb,
+};
 
 /// The longest wait of a step. Long polls of SQS allow 20 seconds.
 const MAX_WAIT: Duration = Duration::from_secs(10);
@@ -16,32 +19,6 @@ const MAX_BODIES: usize = 10;
 /// Long enough for the visibility timeout to expire, also on a busy machine.
 const REDELIVERY_WAIT_SECONDS: u64 = 6;
 const LEADER: Links = Links::Of(Target::Leader);
-
-/// The values of `do`. Faults have the name of their [`Kind`].
-#[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Verb {
-    Send,
-    Receive,
-    ReceiveOne,
-    ReceiveCompeting,
-    ReceiveTooSlowly,
-    ReceiveAndExtend,
-    Delete,
-    Wait,
-    Isolate,
-    Reconnect,
-    SwapSides,
-    LoseResponses,
-    Kill,
-    PowerLoss,
-    #[serde(alias = "cut-power-after-vote")]
-    PowerLossAfterVote,
-    Restart,
-    Heal,
-    AddNode,
-    ReplaceNode,
-}
 
 /// The values of `expect`.
 #[derive(Clone, Copy, Deserialize)]
@@ -54,11 +31,20 @@ enum Expectation {
     ReceivedNothing,
     ReceivedByOne,
     Redelivered,
+    ReceiveFailed,
     NewLeader,
+    NoLeader,
     UpToDateLeader,
     Converged,
     Joined,
     Replaced,
+}
+
+/// The values of `only`.
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Only {
+    Entries,
 }
 
 /// A step with what the whole file has to check.
@@ -76,13 +62,15 @@ impl ParsedStep {
             nodes: Vec::new(),
             via: None,
         };
-        let act = keys.action()?;
+        let verb = keys.required("do")?;
+        let act = keys.action(verb)?;
         let step = Step {
             check: keys.check(&act)?,
             title: keys.optional("title")?.unwrap_or_default(),
             says: keys.optional("says")?.unwrap_or_default(),
             why: keys.optional("why")?.unwrap_or_default(),
             via: keys.via,
+            verb,
             act,
         };
         let question = keys.question()?;
@@ -119,13 +107,8 @@ impl Keys {
             .ok_or_else(|| format!("`{key}` is missing"))
     }
 
-    fn action(&mut self) -> Result<Action, String> {
-        if let Some(verb) = self.table.get_mut("do")
-            && let Some(kind) = verb.as_str().and_then(Kind::named)
-        {
-            *verb = kind.to_string().into();
-        }
-        Ok(match self.required("do")? {
+    fn action(&mut self, verb: Verb) -> Result<Action, String> {
+        Ok(match verb {
             Verb::Send if self.table.contains_key("bodies") => {
                 self.via_node()?;
                 Action::SendAll {
@@ -178,8 +161,9 @@ impl Keys {
                 )?,
             },
             Verb::PowerLossAfterVote => self.fault_of_nodes(Kind::PowerLoss, Timing::AfterVote)?,
-            Verb::Reconnect => Action::Reconnect {
-                who: self.target()?,
+            Verb::Reconnect => match self.nodes_or_link()? {
+                Links::Of(who) => Action::Reconnect { who },
+                link => Action::Control(Control::Repair(link)),
             },
             Verb::Restart => Action::Restart {
                 who: self.target()?,
@@ -187,6 +171,25 @@ impl Keys {
             Verb::Heal => Action::Heal,
             Verb::AddNode => Action::AddNode,
             Verb::ReplaceNode => Action::ReplaceNode,
+            Verb::RemoveNode => match self.target()? {
+                Target::All | Target::List(_) => return Err("a step removes one node".to_owned()),
+                who => Action::Control(Control::RemoveNode { who }),
+            },
+            Verb::TimeOut => Action::Control(Control::TimeOut {
+                who: self.target()?,
+            }),
+            Verb::StopTimers => Action::Control(Control::StopTimers),
+            Verb::StartTimers => Action::Control(Control::StartTimers),
+            Verb::Hold => Action::Control(Control::Hold {
+                links: self.nodes_or_link()?,
+                only_entries: self.optional::<Only>("only")?.is_some(),
+            }),
+            Verb::Deliver => Action::Control(Control::Deliver(self.nodes_or_link()?)),
+            Verb::Drop => Action::Control(Control::Drop(self.nodes_or_link()?)),
+            Verb::Release => Action::Control(Control::Release(self.nodes_or_link()?)),
+            Verb::Snapshot => Action::Control(Control::Snapshot {
+                who: self.target()?,
+            }),
         })
     }
 
@@ -198,6 +201,7 @@ impl Keys {
         let sends = !act.messages().is_empty();
         Ok(match expectation {
             Expectation::NewLeader => Check::NewLeader,
+            Expectation::NoLeader => Check::NoLeader,
             Expectation::UpToDateLeader => Check::UpToDateLeader,
             Expectation::Converged => Check::Converged,
             Expectation::Joined => Check::Joined,
@@ -216,6 +220,7 @@ impl Keys {
             Expectation::ReceivedAtLeast => Check::ReceivedAtLeast {
                 bodies: self.bodies()?,
             },
+            Expectation::ReceiveFailed => Check::ReceiveFailed,
             Expectation::ReceivedNothing => Check::ReceivedNothing,
             Expectation::ReceivedByOne => Check::ReceivedByOne { body: self.body()? },
             Expectation::Redelivered => Check::Redelivered {
@@ -243,10 +248,15 @@ impl Keys {
 
     /// Any fault can have a message that is sent at the same moment.
     fn fault(&mut self, kind: Kind, target: Links, timing: Timing) -> Result<Action, String> {
+        let cut = match kind {
+            Kind::Isolate => self.optional("cut")?,
+            _ => None,
+        };
         let fault = FaultStep {
             kind,
             target,
             timing,
+            cut: cut.unwrap_or(Cut::Hold),
         };
         let send = self
             .table
@@ -305,6 +315,10 @@ impl Keys {
             "leader" => Ok(Target::Leader),
             "follower" => Ok(Target::Follower),
             "all" => Ok(Target::All),
+            list if list.contains(',') => {
+                let targets = list.split(',').map(|name| self.named(name.trim()));
+                targets.collect::<Result<_, _>>().map(Target::List)
+            }
             name => {
                 let node = self.node(name).map(Target::Node);
                 node.ok_or_else(|| {
@@ -323,13 +337,18 @@ impl Keys {
 
     fn nodes_or_link(&mut self) -> Result<Links, String> {
         let name: String = self.required("target")?;
-        match name.split_once('-') {
-            None => self.named(&name).map(Links::Of),
-            Some((one, other)) if one == other => {
-                Err("a link is two nodes, such as \"n1-n2\"".to_owned())
-            }
-            Some((one, other)) => Ok(Links::BothWays(self.named(one)?, self.named(other)?)),
+        let one_way = name.split_once("->");
+        let Some((one, other)) = one_way.or_else(|| name.split_once('-')) else {
+            return self.named(&name).map(Links::Of);
+        };
+        if one == other {
+            return Err("a link is two nodes, such as \"n1-n2\"".to_owned());
         }
+        let (one, other) = (self.named(one)?, self.named(other)?);
+        Ok(match one_way {
+            Some(_) => Links::OneWay(one, other),
+            None => Links::BothWays(one, other),
+        })
     }
 
     fn queue(&mut self) -> Result<Queue, String> {

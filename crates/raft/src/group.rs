@@ -180,6 +180,7 @@ impl Group {
             guard: guard.clone(),
             membership: membership.clone(),
             machine,
+            time_outs: Arc::default(),
         };
         let (applied, of_node) = (store.applied, host.heartbeats.clone());
         let (leader, follower) = (elections.clone(), elections.clone());

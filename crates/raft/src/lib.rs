@@ -26,6 +26,7 @@ mod role;
 mod snapshots;
 mod status;
 mod storage;
+mod teaching;
 #[cfg(test)]
 mod test_node;
 mod transport;
@@ -65,5 +66,6 @@ pub use transport::peers::Peers;
 pub use transport::recent_times::{RecentTimes, TimeRange};
 pub use transport::rpc_client::RpcError;
 pub use transport::rpc_server::{ForwardedRequest, ReplyTo};
+pub use transport::tap::{RaftMessage, Tap, TappedFrame};
 pub use types::NodeId;
 pub use zonemq_wal::GroupId;

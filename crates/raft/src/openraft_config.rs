@@ -1,7 +1,7 @@
 //! The configuration of openraft.
 
 use openraft::{Config, ConfigError, SnapshotPolicy};
-use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
 use crate::elections::timing::{MAX_ROUND_TRIP, QUORUM_LEASE, millis};
 
@@ -28,7 +28,7 @@ pub(crate) fn raft_config() -> Result<Config, ConfigError> {
         // A node with a damaged log has fewer entries than it has acknowledged.
         allow_log_reversion: Some(true),
         install_snapshot_timeout: 60_000,
-        max_payload_entries: 256,
+        max_payload_entries: limit(Limit::EntriesInAnAppend, 256) as u64,
         backoff: "100ms".to_owned(),
         ..Config::default()
     };

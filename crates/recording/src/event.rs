@@ -130,7 +130,7 @@ pub enum RpcSummary {
         /// The last entry of its log.
         last: u64,
     },
-    /// The reply to a candidate.
+    /// The reply to a candidate, or the refusal of entries that do not fit the log.
     Vote {
         /// Whether it gets the vote.
         granted: bool,

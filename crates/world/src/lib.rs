@@ -7,8 +7,11 @@
 mod address;
 mod any;
 pub mod faulty;
+#[cfg(unix)]
 mod os_errors;
+#[cfg(unix)]
 mod ownership;
+#[cfg(unix)]
 pub mod real;
 
 use std::future::Future;
@@ -24,8 +27,16 @@ pub use address::{Address, Host, InvalidAddress};
 pub use any::{
     AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, AnyStream, AnyWorld, Stream,
 };
-pub use os_errors::is_lack_of_space;
+#[cfg(unix)]
 pub use ownership::give_to_folder_owner;
+
+/// Whether the disk is full, or the quota of this user is used up. This ends when files are removed.
+pub fn is_lack_of_space(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
+}
 
 /// The four parts together.
 pub trait World: Clone + Send + Sync + 'static {

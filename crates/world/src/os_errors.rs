@@ -5,14 +5,6 @@ use std::io;
 
 use rustix::io::Errno;
 
-/// Whether the disk is full, or the quota of this user is used up. This ends when files are removed.
-pub fn is_lack_of_space(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-    )
-}
-
 /// Whether this process or the system has too many open files. This ends when one of them is closed.
 pub(crate) fn is_lack_of_files(error: &io::Error) -> bool {
     is_any_of(error, &[Errno::MFILE, Errno::NFILE])
@@ -44,6 +36,7 @@ fn is_any_of(error: &io::Error, numbers: &[Errno]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::is_lack_of_space;
 
     #[test]
     fn full_disk_errors_are_temporary_and_io_errors_are_not() {

@@ -4,7 +4,7 @@ use std::ffi::{c_int, c_long, c_uint, c_void};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::{IS_SIMULATED, NOW_NANOS, STATE};
+use crate::{IS_SIMULATED, NOW_NANOS, fill};
 
 /// Time of the real world since some fixed moment, for measuring the simulator itself.
 pub fn wall_elapsed() -> Duration {
@@ -16,15 +16,6 @@ pub fn wall_elapsed() -> Duration {
     unsafe { system_clock(libc::CLOCK_MONOTONIC, &raw mut time) };
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     Duration::new(seconds, u32::try_from(time.tv_nsec).unwrap_or(0))
-}
-
-/// SplitMix64.
-fn next(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut mixed = *state;
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }
 
 unsafe fn system_clock(clock: libc::clockid_t, time: *mut libc::timespec) -> c_int {
@@ -50,13 +41,7 @@ pub unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_
         return 0;
     }
     // SAFETY: the caller vouches for the buffer.
-    let bytes = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
-    let mut state = STATE
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner);
-    for chunk in bytes.chunks_mut(8) {
-        chunk.copy_from_slice(&next(&mut state).to_le_bytes()[..chunk.len()]);
-    }
+    fill(unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) });
     isize::try_from(length).unwrap_or(isize::MAX)
 }
 

@@ -10,11 +10,9 @@ use crate::cluster::{Cluster, HostIndex};
 use crate::world::disk::PowerLoss;
 
 impl Injector {
-    /// An injector without a plan. Its cut links hold their packets.
+    /// An injector without a plan.
     pub(crate) fn for_script(seed: u64) -> Injector {
-        let mut network = Network::default();
-        network.cut = Some(Cut::Hold);
-        Injector::new(Vec::new(), seed, network)
+        Injector::new(Vec::new(), seed, Network::default())
     }
 
     /// Injects a fault whose target is resolved to this host, until [`Injector::undo`] gets its number.
@@ -22,9 +20,10 @@ impl Injector {
         &mut self,
         cluster: &mut Cluster,
         number: usize,
-        fault: &Fault,
+        (fault, cut): (&Fault, Cut),
         host: HostIndex,
     ) {
+        self.network.cut = Some(cut);
         if fault.kind == Kind::PowerLoss && !cluster.host(host).is_up {
             // The writes of a process that has crashed before are still in the memory of its machine.
             let disk = cluster.host(host).world.disk();

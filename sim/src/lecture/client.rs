@@ -3,15 +3,19 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
 use zonemq_lessons::{Action, ClientNotes, Queue};
 use zonemq_workload::{CallError, Contacts, LessonClient, Names, Recorder, Stopwatch};
 
 use crate::cluster::Cluster;
 use crate::joining::request_change;
 use crate::world::{self, SimNetwork};
+
+/// Longer than a node tries to reach a majority.
+const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 
 /// A task for the client.
 pub(super) enum Task {
@@ -49,8 +53,10 @@ pub(super) fn start(
                 Task::Perform(act, contacts) => client.perform(&act, contacts).await,
                 Task::Drain(contacts) => client.drain(contacts).await,
                 Task::Change(at, change) => {
-                    let changed = request_change(&network, at, &change).await;
+                    let changed =
+                        timeout(CHANGE_WITHIN, request_change(&network, at, &change)).await;
                     changed
+                        .unwrap_or_else(|_| Err(anyhow!("the leader does not answer")))
                         .map(drop)
                         .map_err(|error| CallError::Failed(error.to_string()))
                 }

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use zonemq_recording::{Fault as RecordedFault, Recording, Role, RoleChange, micros};
-use zonemq_scenario::{Fault, Kind, Links, Target};
+use zonemq_scenario::{Cut, Fault, Kind, Links, Target};
 
 use crate::cluster::{Cluster, HostIndex};
 use crate::faults::Injector;
+use crate::world::VOTE_LATENCY;
 
 /// The delay of a disk whose power is cut after a vote. Otherwise, it would store the vote before the vote has reached
 /// the candidate, whether or not its node waits for it.
 const SLOW_DISK_MILLIS: f64 = 10.0;
 /// The time in which a vote reaches the candidate.
-const VOTE_TRAVELS: Duration = Duration::from_millis(3);
+const VOTE_TRAVELS: Duration = VOTE_LATENCY.saturating_add(Duration::from_millis(3));
 /// The fault that a node has until it votes, and loses power.
 pub(super) const AWAITS_VOTE: Kind = Kind::SlowDisk;
 
@@ -22,12 +23,20 @@ pub(super) struct HostFault {
     pub(super) kind: Kind,
     pub(super) host: HostIndex,
     pub(super) peer: Option<HostIndex>,
+    /// Whether only the packets to the peer are affected.
+    pub(super) is_one_way: bool,
+    pub(super) cut: Cut,
 }
 
 impl HostFault {
     pub(super) fn new(kind: Kind, host: HostIndex) -> HostFault {
-        let peer = None;
-        HostFault { kind, host, peer }
+        HostFault {
+            kind,
+            host,
+            peer: None,
+            is_one_way: false,
+            cut: Cut::Hold,
+        }
     }
 
     /// The node that does not run.
@@ -39,15 +48,22 @@ impl HostFault {
         matches!(self.kind, Kind::Isolate | Kind::LoseResponses)
     }
 
-    /// Whether it cuts the link between two nodes.
-    fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
+    /// Whether it cuts the link from one node to another.
+    pub(super) fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
         let is_link = |from, to| from == self.host && self.peer.is_none_or(|peer| peer == to);
-        self.kind == Kind::Isolate && one != other && (is_link(one, other) || is_link(other, one))
+        let is_way_back = !self.is_one_way && is_link(other, one);
+        self.kind == Kind::Isolate && one != other && (is_link(one, other) || is_way_back)
+    }
+
+    /// Whether it cuts this node off from all others.
+    pub(super) fn isolates(self, host: HostIndex) -> bool {
+        (self.kind, self.host, self.peer) == (Kind::Isolate, host, None)
     }
 
     fn in_scenario(self, cluster: &Cluster) -> Fault {
         let node = |host| Target::Node(cluster.host(host).id);
         let target = match self.peer {
+            Some(peer) if self.is_one_way => Links::OneWay(node(self.host), node(peer)),
             Some(peer) => Links::BothWays(node(self.host), node(peer)),
             None => Links::Of(node(self.host)),
         };
@@ -63,11 +79,16 @@ impl HostFault {
     /// Pages recognize the fault by this text.
     fn description(self, cluster: &Cluster) -> String {
         let name = &cluster.host(self.host).name;
-        match (self.kind, self.peer) {
-            (_, Some(peer)) => format!("cut {name}-{}", cluster.host(peer).name),
+        let way = if self.is_one_way { "->" } else { "-" };
+        let words = match (self.kind, self.peer) {
+            (_, Some(peer)) => format!("cut {name}{way}{}", cluster.host(peer).name),
             (Kind::PowerLoss, _) => format!("power failure on {name}"),
             (AWAITS_VOTE, _) => format!("power failure after the vote of {name}"),
             (kind, _) => format!("{kind} {name}"),
+        };
+        match self.cut {
+            Cut::Hold => words,
+            Cut::Drop => format!("{words}, dropping"),
         }
     }
 }
@@ -108,7 +129,14 @@ impl Faults {
     }
 
     pub(super) fn has(&self, effect: HostFault) -> bool {
-        !self.active(|active| active == effect).is_empty()
+        self.any(|active| active == effect)
+    }
+
+    /// Whether `selects` accepts any active fault.
+    pub(super) fn any(&self, selects: impl Fn(HostFault) -> bool) -> bool {
+        self.all
+            .iter()
+            .any(|fault| fault.to.is_none() && selects(fault.effect))
     }
 
     /// Injects a fault, unless it is active.
@@ -140,7 +168,8 @@ impl Faults {
     pub(super) fn resume(&mut self, number: usize, cluster: &mut Cluster) {
         let effect = self.all[number].effect;
         let fault = effect.in_scenario(cluster);
-        self.injector.inject(cluster, number, &fault, effect.host);
+        self.injector
+            .inject(cluster, number, (&fault, effect.cut), effect.host);
     }
 
     /// Undoes the active faults that `ends` selects.

@@ -6,7 +6,10 @@
 
 mod actions;
 mod client;
+mod controls;
+mod disks;
 mod faults;
+mod judge;
 mod nodes;
 mod play;
 mod runner;
@@ -90,6 +93,8 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
 fn guarantee_of(rule: Rule) -> &'static str {
     match rule {
         Rule::StoreTheVote => "election safety",
+        Rule::VaryTimeouts | Rule::SendSnapshots => "liveness",
+        Rule::ConfirmLeadership => "no stale read",
         Rule::WaitForCommit | Rule::SyncBeforeAnswering | Rule::CompareLogs => "no loss",
     }
 }

@@ -7,6 +7,7 @@ use std::task::{Context as Waiting, Poll, Waker};
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use zonemq_lessons::SnapshotMark;
 use zonemq_raft::{MAX_RECENT_ENTRIES, timing};
 use zonemq_recording::{
     ClockOffset, Entry, EntryCommand, Node, NodeBuffer, Progress, Recording, Role, RoleChange, Rpc,
@@ -26,13 +27,24 @@ const OLD_ENTRIES: usize = 10;
 /// The end of each node's log after the last recording, by the name of the node. A node that is down cannot say what
 /// its log has, and one that has lost power does not know what it had.
 #[derive(Debug, Default)]
-pub(super) struct Logs(BTreeMap<String, Vec<Entry>>);
+pub(super) struct Logs {
+    ends: BTreeMap<String, Vec<Entry>>,
+    /// By term and index.
+    commands: BTreeMap<(u64, u64), String>,
+}
 
 impl Logs {
     /// Lets a recording begin with these logs, and takes those at its end.
     fn continue_in(&mut self, recording: &mut Recording) {
+        for entry in &mut recording.entries {
+            let known = self.commands.entry((entry.term, entry.index)).or_default();
+            if known.is_empty() {
+                known.clone_from(&entry.command);
+            }
+            entry.command.clone_from(known);
+        }
         for (node, Node { name, .. }) in recording.nodes.iter().enumerate() {
-            if let Some(known) = self.0.get(name) {
+            if let Some(known) = self.ends.get(name) {
                 recording
                     .entries
                     .retain(|entry| entry.node != node || entry.at > 0);
@@ -55,7 +67,7 @@ impl Logs {
                 .iter()
                 .rfind(|position| position.node == node);
             log.retain(|entry| last.is_some_and(|position| entry.index <= position.last));
-            self.0.insert(
+            self.ends.insert(
                 name.clone(),
                 log.split_off(log.len().saturating_sub(OLD_ENTRIES)),
             );
@@ -63,12 +75,12 @@ impl Logs {
     }
 }
 
-/// Combines the recordings of all nodes between two moments.
+/// Combines the recordings of all nodes between two moments. Also returns their snapshots.
 pub(super) fn recorded(
     runner: &mut LessonRunner,
     start: Duration,
     end: Duration,
-) -> anyhow::Result<Recording> {
+) -> anyhow::Result<(Recording, Vec<SnapshotMark>)> {
     if let Some(left) = end.checked_sub(runner.cluster.now()) {
         runner.pass(left)?;
     }
@@ -93,8 +105,20 @@ pub(super) fn recorded(
         ..merge(&buffers, micros(start), micros(end))
     };
     runner.faults.add_to(&mut recording, start, &runner.cluster);
+    runner.timers.add_to(&mut recording, start);
+    let snapshots = runner.disks.correct(&mut recording, start);
     runner.logs.continue_in(&mut recording);
-    Ok(recording)
+    Ok((recording, snapshots))
+}
+
+/// Lets the replay begin at this time. Of the messages before, it needs those that may still arrive or count.
+pub(super) fn show_from(recording: &mut Recording, from: u64) {
+    // A replay tells only what comes after its start.
+    recording.complete_from.fill(Some(from.saturating_sub(1)));
+    let recent = from.saturating_sub(recording.election_timeout);
+    recording.rpcs.retain(|rpc| {
+        rpc.sent >= recent || rpc.kind.contains("vote") || rpc.kind.contains("append")
+    });
 }
 
 /// The last entries in the log of a node; none while it is down.
@@ -110,7 +134,10 @@ fn commands(runner: &mut LessonRunner, index: HostIndex) -> anyhow::Result<Vec<E
 }
 
 /// Polls a future of a node from outside of its host.
-fn wait_for<T>(runner: &mut LessonRunner, future: impl Future<Output = T>) -> anyhow::Result<T> {
+pub(super) fn wait_for<T>(
+    runner: &mut LessonRunner,
+    future: impl Future<Output = T>,
+) -> anyhow::Result<T> {
     let mut future = pin!(future);
     loop {
         let mut waiting = Waiting::from_waker(Waker::noop());

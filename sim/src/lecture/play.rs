@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use serde::Serialize;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_bug_injection::Bug;
-use zonemq_lessons::{BrokenGuarantee, Lesson, Rule, Story};
+use zonemq_lessons::{BrokenGuarantee, EXERCISES, Exercise, Grade, Lesson, Rule, Story};
 use zonemq_recording::Recording;
 
 use super::BadScript;
@@ -15,37 +16,84 @@ use crate::args::PlayArgs;
 use crate::case;
 use crate::observer::Observer;
 
-/// Runs the script. The exit code is 1 if a guarantee was broken, or else 2 if a step missed its expectation.
+/// All that the page of the sandbox needs of a run.
+#[derive(Serialize)]
+struct ForPage<'a> {
+    /// The file as data, to which the page adds steps.
+    keys: toml::Table,
+    lesson: &'a Lesson,
+    story: &'a Story<Recording>,
+    grade: Option<&'a Grade>,
+}
+
+/// Runs the script. The exit code is 1 if a guarantee was broken, or else 2 if a step missed its expectation. With an
+/// exercise, it is 1 if the answer is wrong.
 pub(crate) fn play(args: &PlayArgs) -> anyhow::Result<ExitCode> {
-    let lesson = read(args)?;
+    let (text, mut lesson) = read(args)?;
+    let exercise = args.exercise.as_deref().map(read_exercise).transpose()?;
+    if let Some(exercise) = &exercise {
+        lesson.without = Some(exercise.without);
+    }
     let story = run(&lesson, args.check_recording)?;
-    if args.json {
+    let grade = exercise.map(|exercise| exercise.grade(&lesson, &story.broken));
+    if args.for_page {
+        let (keys, grade) = (toml::from_str(&text)?, grade.as_ref());
+        println!(
+            "{}",
+            serde_json::to_string(&ForPage {
+                keys,
+                lesson: &lesson,
+                story: &story,
+                grade
+            })?
+        );
+    } else if args.json {
         println!("{}", serde_json::to_string(&story)?);
     } else {
         print(&lesson, &story);
+        if let Some(Grade { is_right, reason }) = &grade {
+            println!("{}: {reason}", if *is_right { "right" } else { "wrong" });
+        }
     }
     let is_missed = lesson.without.is_none() && story.steps.iter().any(|step| step.missed);
-    Ok(ExitCode::from(match (story.broken.is_empty(), is_missed) {
-        (false, _) => 1,
-        (true, true) => 2,
-        (true, false) => 0,
+    Ok(ExitCode::from(match grade {
+        Some(grade) => u8::from(!grade.is_right),
+        None if !story.broken.is_empty() => 1,
+        None if is_missed => 2,
+        None => 0,
     }))
 }
 
-fn read(args: &PlayArgs) -> Result<Lesson, BadScript> {
-    let file = &args.script;
-    let mut lesson = if let Some(bundled) = zonemq_lessons::named(file) {
-        bundled
-    } else {
-        let text = case::read(file)
-            .map_err(|error| BadScript(format!("{file} cannot be read: {error}")))?;
-        let name = Path::new(file)
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy();
-        zonemq_lessons::parse(&name, &text)
-            .map_err(|error| BadScript(format!("{file}: {error}")))?
+/// The name and the text of a bundled file, or else of the one with this path.
+fn bundled_or_file(bundled: &[(&str, &str)], file: &str) -> Result<(String, String), BadScript> {
+    let name = Path::new(file)
+        .file_stem()
+        .unwrap_or_default()
+        .to_string_lossy();
+    let text = match bundled.iter().find(|(known, _)| *known == file) {
+        Some((_, text)) => (*text).to_owned(),
+        None => case::read(file)
+            .map_err(|error| BadScript(format!("{file} cannot be read: {error}")))?,
     };
+    Ok((name.into_owned(), text))
+}
+
+fn read_exercise(file: &str) -> Result<Exercise, BadScript> {
+    let (name, text) = bundled_or_file(EXERCISES, file).map_err(|error| {
+        let names: Vec<&str> = EXERCISES.iter().map(|(name, _)| *name).collect();
+        BadScript(format!(
+            "the exercise {error}; the bundled ones are {}",
+            names.join(", ")
+        ))
+    })?;
+    Exercise::parse(&name, &text).map_err(|error| BadScript(format!("{file}: {error}")))
+}
+
+fn read(args: &PlayArgs) -> Result<(String, Lesson), BadScript> {
+    let file = &args.script;
+    let (name, text) = bundled_or_file(zonemq_lessons::BUNDLED, file)?;
+    let mut lesson = zonemq_lessons::parse(&name, &text)
+        .map_err(|error| BadScript(format!("{file}: {error}")))?;
     if let Some(name) = &args.without {
         lesson.without = Rule::named(name);
         if lesson.without.is_none() && name != "nothing" {
@@ -55,7 +103,7 @@ fn read(args: &PlayArgs) -> Result<Lesson, BadScript> {
             )));
         }
     }
-    Ok(lesson)
+    Ok((text, lesson))
 }
 
 fn bug_of(rule: Rule) -> Bug {
@@ -64,6 +112,9 @@ fn bug_of(rule: Rule) -> Bug {
         Rule::SyncBeforeAnswering => Bug::SyncSkipped,
         Rule::StoreTheVote => Bug::VoteNotAwaited,
         Rule::CompareLogs => Bug::VoteIgnoresLog,
+        Rule::VaryTimeouts => Bug::EqualElectionTimeouts,
+        Rule::ConfirmLeadership => Bug::LeadershipNotConfirmed,
+        Rule::SendSnapshots => Bug::SnapshotNotSent,
     }
 }
 
@@ -76,6 +127,7 @@ fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording
     // Only now, so that both runs of a contrast begin with the same cluster, whose queues are durable.
     if let Some(rule) = lesson.without {
         zonemq_bug_injection::inject(bug_of(rule));
+        runner.disks.is_sync_skipped = rule == Rule::SyncBeforeAnswering;
     }
     let mut steps = Vec::new();
     for (step, number) in lesson.steps.iter().zip(1..) {

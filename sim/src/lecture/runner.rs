@@ -1,18 +1,24 @@
-//! The simulated cluster of a lesson: carries out its steps, and judges the result.
+//! The simulated cluster of a lesson: carries out its steps, and records them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use tokio::sync::{mpsc, oneshot};
-use zonemq_history::{Verdict, judge};
-use zonemq_lessons::{BrokenGuarantee, Check, Lesson, NodeView, Notes, Queue, RecordedStep, Step};
+use zonemq_bug_injection::Limit;
+use zonemq_lessons::{
+    Action, Answer, BrokenGuarantee, Check, ClientNotes, Lesson, NodeView, Notes, Queue,
+    RecordedStep, Rule, Sent, Step,
+};
 use zonemq_recording::{KEPT, Recording, micros};
 use zonemq_scenario::{Kind, Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Contacts, Recorder};
 
+use super::actions::Done;
 use super::client::{self, Order, Task};
+use super::controls::{MOMENT, Timers};
+use super::disks::Disks;
 use super::faults::{Faults, HostFault};
 use super::{BadScript, nodes};
 use crate::builds::Builds;
@@ -21,7 +27,7 @@ use crate::invariants::Invariants;
 use crate::observer::Observer;
 use crate::run;
 use crate::script::Scripted;
-use crate::world::{self, EPOCH};
+use crate::world::{self, EPOCH, Gates};
 
 /// After this time, the nodes have agreed on their rules, and nothing happens any more without a client.
 const QUIET_AFTER: Duration = Duration::from_secs(8);
@@ -37,21 +43,37 @@ pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
 const MARGIN: Duration = Duration::from_millis(50);
 /// Time for the followers to learn of the last commit, before the next step.
 const PAUSE: Duration = Duration::from_millis(100);
+/// While messages are held, a recording begins this much earlier, so that it has the sending of those that arrive.
+const LEAD_IN: Duration = Duration::from_millis(2500);
+const WHEN_NEW_NODES_VOTE: &str = " A new node gets a vote after five seconds if it replaces a voter, or if there are five nodes for the first time.";
+const MILLIS_BETWEEN_ELECTION_CHECKS: u128 = 100;
+
+/// Where the client reports its notes and the result of a task.
+type Report = oneshot::Receiver<(ClientNotes, Result<(), CallError>)>;
 
 /// The cluster of a lesson, with notes on its state.
 pub(super) struct LessonRunner {
     pub(super) cluster: Cluster,
     orders: mpsc::UnboundedSender<Order>,
-    history: Recorder,
+    /// A send whose answer may come in a later step, because messages are held.
+    pub(super) waiting: Option<(Sent, Report)>,
+    pub(super) history: Recorder,
     pub(super) notes: Notes,
     pub(super) faults: Faults,
-    has_all_rules: bool,
+    pub(super) gates: Gates,
+    pub(super) timers: Timers,
+    pub(super) without: Option<Rule>,
     /// Nodes that the cluster has removed, and when.
     removed: Vec<(HostIndex, Duration)>,
     pub(super) logs: nodes::Logs,
-    invariants: Invariants,
+    pub(super) disks: Disks,
+    /// The end of the last step's recording.
+    shown_until: Duration,
+    pub(super) invariants: Invariants,
+    /// The last time at which no election was overdue.
+    pub(super) had_leader: Duration,
     /// The first violation of each guarantee.
-    broken: Vec<BrokenGuarantee>,
+    pub(super) broken: Vec<BrokenGuarantee>,
     /// What the simulator sees of the nodes, if that is compared with their recordings.
     observer: Option<Observer>,
 }
@@ -69,6 +91,21 @@ impl Scripted for LessonRunner {
         }
         self.invariants.check(&self.cluster, &BTreeSet::new());
         self.faults.watch_votes(&mut self.cluster);
+        self.disks.look(&self.cluster, &self.faults);
+        if self
+            .now()
+            .as_millis()
+            .is_multiple_of(MILLIS_BETWEEN_ELECTION_CHECKS)
+        {
+            self.check_elections();
+        }
+        if let Some((notes, _)) = self
+            .waiting
+            .as_mut()
+            .and_then(|(_, report)| report.try_recv().ok())
+        {
+            (self.notes.client, self.waiting) = (notes, None);
+        }
         for (index, end) in ended {
             if end.was_removed() {
                 self.removed.push((index, self.cluster.now()));
@@ -93,28 +130,42 @@ impl LessonRunner {
         observer: Option<Observer>,
     ) -> anyhow::Result<LessonRunner> {
         run::watch_panics();
-        let sim = run::simulation(lesson.seed);
-        let (size, store) = (Size::default(), Store::default());
+        let most = lesson
+            .entries_per_message
+            .map(|most| (Limit::EntriesInAnAppend, most.get().into()));
+        zonemq_bug_injection::make_small(most.into_iter().collect());
+        // Without jitter, a browser shows the same run as the program.
+        let sim = run::simulation_with_jitter(lesson.seed, Duration::ZERO);
+        let size = Size {
+            zones: lesson.voters,
+            ..Size::default()
+        };
         let mut cluster = Cluster::start(
             sim,
             lesson.seed,
             size,
-            store.into(),
+            Store::default().into(),
             1,
             Builds::Newest,
             world::recorder,
         );
         let (orders, history) = client::start(&mut cluster)?;
         let mut runner = LessonRunner {
+            gates: cluster.fabric.add_gates(),
             cluster,
             orders,
+            waiting: None,
             history,
             notes: Notes::default(),
             faults: Faults::new(lesson.seed),
-            has_all_rules: lesson.without.is_none(),
+            timers: Timers::default(),
+            without: lesson.without,
             removed: Vec::new(),
             logs: nodes::Logs::default(),
+            disks: Disks::default(),
+            shown_until: Duration::ZERO,
             invariants: Invariants::default(),
+            had_leader: Duration::ZERO,
             broken: Vec::new(),
             observer,
         };
@@ -138,6 +189,9 @@ impl LessonRunner {
         let now = runner.now();
         // This reads the logs before a node can be down.
         nodes::recorded(&mut runner, now.saturating_sub(MARGIN), now)?;
+        runner.shown_until = now;
+        let committed = runner.views().iter().map(|node| node.committed).max();
+        runner.gates.pass_entries_until(committed.unwrap_or(0));
         runner.pass(MARGIN)?;
         Ok(runner)
     }
@@ -155,47 +209,92 @@ impl LessonRunner {
             )));
         }
         self.notes.begin(&step.act, &self.views());
-        let (start, before) = (self.now().saturating_sub(MARGIN), self.notes.client.clone());
-        let performed = self.perform(step)?;
-        let seen = match (performed, &step.check) {
-            (Err(why), _) => Err(why),
-            (Ok(()), Check::Done) => {
-                self.let_happen(&step.act)?;
-                Ok(self.notes.describe(&step.act, &self.views()))
-            }
-            (Ok(()), check) => self.evaluate(check)?.map_err(|missed| {
-                // Without a rule, it matters what happened, and not what is missing.
-                if self.has_all_rules {
-                    missed
-                } else {
-                    self.notes.describe(&step.act, &self.views())
-                }
-            }),
-        };
-        let recording = nodes::recorded(self, start, self.now() + PAUSE)?;
-        self.pass(MARGIN)?;
+        let is_held = self.gates.hold_any();
+        let start = self
+            .now()
+            .saturating_sub(if is_held { LEAD_IN } else { MARGIN });
+        let (shown_from, before) = (self.shown_until, self.notes.client.clone());
+        let was_waiting = self.waiting.is_some();
+        let done = self.perform(step)?;
+        let seen = self.result(step, done)?;
+        let is_brief = self.is_brief(&step.act);
+        self.shown_until = self.now() + if is_brief { MOMENT } else { PAUSE };
+        let (mut recording, snapshots) = nodes::recorded(self, start, self.shown_until)?;
+        if is_held {
+            nodes::show_from(&mut recording, micros(shown_from.saturating_sub(start)));
+        }
+        let held = self.held();
+        if !is_brief {
+            self.pass(MARGIN)?;
+        }
         self.note_violations(Some(number));
-        let requests = client::requests(&before, self.notes.client.clone(), start);
+        let mut after = self.notes.client.clone();
+        let is_answered =
+            was_waiting && after.sent.len() > before.sent.len() && step.act.messages().is_empty();
+        let answer = is_answered.then(|| after.describe_last_send());
+        after
+            .sent
+            .extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
+        let requests = client::requests(&before, after, start);
         Ok(RecordedStep {
             missed: seen.is_err() && !matches!(step.check, Check::Done),
-            seen: seen.unwrap_or_else(|seen| seen),
+            seen: [Some(seen.unwrap_or_else(|seen| seen)), answer]
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join(" "),
             start: micros(start),
             sends: requests.sent,
             receives: requests.asked,
             changes: requests.changes,
+            held,
+            snapshots,
             recording,
         })
     }
 
-    /// Lets the client carry out a task.
-    pub(super) fn ask(&mut self, task: Task) -> anyhow::Result<Result<(), CallError>> {
-        let (done, mut result) = oneshot::channel();
+    /// Waits for the result of a step. Says what was seen, and whether the step expects that.
+    fn result(&mut self, step: &Step, done: Done) -> anyhow::Result<Result<String, String>> {
+        Ok(match (done, &step.check) {
+            (Done::Not(why), check) if !matches!(check, Check::ReceiveFailed) => Err(why),
+            (Done::With(told), Check::Done) => Ok(told),
+            (_, Check::Done) => {
+                self.let_happen(&step.act)?;
+                let seen = self.notes.describe(&step.act, &self.views());
+                Ok(match step.act {
+                    Action::AddNode => seen + WHEN_NEW_NODES_VOTE,
+                    _ => seen,
+                })
+            }
+            (_, check) => {
+                if let Check::NoLeader = check {
+                    self.let_happen(&step.act)?;
+                }
+                // Without a rule, it matters what happened, and not what is missing.
+                self.evaluate(check)?.map_err(|missed| match self.without {
+                    None => missed,
+                    Some(_) => self.notes.describe(&step.act, &self.views()),
+                })
+            }
+        })
+    }
+
+    /// Gives the client a task, after it has finished a send that is still waiting.
+    fn order(&mut self, task: Task) -> anyhow::Result<Report> {
+        self.until(TIMEOUT, |runner| runner.waiting.is_none())?;
+        let (done, report) = oneshot::channel();
         self.orders
             .send((task, done))
             .map_err(|_| anyhow!("the client has ended"))?;
+        Ok(report)
+    }
+
+    /// Lets the client carry out a task.
+    pub(super) fn ask(&mut self, task: Task) -> anyhow::Result<Result<(), CallError>> {
+        let mut report = self.order(task)?;
         let end = self.cluster.now() + TIMEOUT;
         while self.cluster.now() < end {
-            if let Ok((notes, result)) = result.try_recv() {
+            if let Ok((notes, result)) = report.try_recv() {
                 self.notes.client = notes;
                 return Ok(result);
             }
@@ -204,8 +303,32 @@ impl LessonRunner {
         bail!("the client is not done in time")
     }
 
-    fn expected_within(&self) -> Duration {
-        if self.has_all_rules {
+    /// Lets the client send a message via this node, and waits for the answer only for a moment.
+    pub(super) fn begin_send(
+        &mut self,
+        task: Task,
+        (queue, body): (Queue, &str),
+        through: u64,
+    ) -> anyhow::Result<Done> {
+        let report = self.order(task)?;
+        let sent = Sent {
+            queue: queue.name().to_owned(),
+            body: body.to_owned(),
+            through,
+            answer: Answer::Waiting,
+            began: self.now(),
+            ended: self.now(),
+        };
+        self.waiting = Some((sent, report));
+        Ok(if self.until(MOMENT, |runner| runner.waiting.is_none())? {
+            Done::Plainly
+        } else {
+            Done::With(format!("the client of {body:?} waits for an answer."))
+        })
+    }
+
+    pub(super) fn expected_within(&self) -> Duration {
+        if self.without.is_none() {
             EXPECTED_WITHIN
         } else {
             SHORT_WAIT
@@ -234,56 +357,6 @@ impl LessonRunner {
             .is_settled(&self.removed.iter().map(|(host, _)| *host).collect())
     }
 
-    fn note_violations(&mut self, step: Option<usize>) {
-        self.invariants.check_states(&self.cluster);
-        let panics = run::panics()
-            .into_iter()
-            .map(|panic| format!("panic: {panic}"));
-        for text in self.invariants.violations.clone().into_iter().chain(panics) {
-            let (guarantee, evidence) = text.split_once(": ").unwrap_or((&text, ""));
-            self.note_broken(guarantee, evidence.trim_end_matches(" (group 0)"), step);
-        }
-    }
-
-    fn note_broken(&mut self, guarantee: &str, evidence: &str, step: Option<usize>) {
-        if self.broken.iter().all(|known| known.guarantee != guarantee) {
-            self.broken.push(BrokenGuarantee {
-                guarantee: guarantee.to_owned(),
-                evidence: evidence.to_owned(),
-                step,
-            });
-        }
-    }
-
-    /// Heals all faults, drains the queues, and returns the guarantees that were broken since the start.
-    pub(super) fn judge(mut self) -> anyhow::Result<Vec<BrokenGuarantee>> {
-        self.faults.end(&mut self.cluster, |_| true);
-        self.until(self.expected_within(), LessonRunner::is_quiet)?;
-        let mut drained = Err(CallError::Failed("no node leads".to_owned()));
-        // After a long isolation, the nodes can need several elections.
-        for _ in 0..3 {
-            self.until(TIMEOUT / 4, |runner| runner.cluster.leader().is_some())?;
-            let leader = self.cluster.leader().map(|host| self.cluster.host(host).id);
-            if drained.is_err() && leader.is_some() {
-                drained = self.ask(Task::Drain(self.contacts(leader)?))?;
-            }
-        }
-        if let Verdict::Violated(_, violations) = judge(&self.history.history()?) {
-            for violation in violations {
-                self.note_broken(violation.invariant.as_str(), &violation.story, None);
-            }
-        }
-        if let Err(error) = drained {
-            self.note_broken(
-                "liveness",
-                &format!("the queues cannot be drained after all faults were healed: {error}"),
-                None,
-            );
-        }
-        self.note_violations(None);
-        Ok(self.broken)
-    }
-
     /// All nodes as they describe themselves, without those that the cluster has removed.
     fn views(&self) -> Vec<NodeView> {
         let voters = self.cluster.voters();
@@ -309,10 +382,9 @@ impl LessonRunner {
 
     /// Whether a node is cut off from all others.
     fn is_away(&self, id: u64) -> bool {
-        self.cluster
-            .hosts_of(&[id])
-            .into_iter()
-            .any(|host| self.faults.has(HostFault::new(Kind::Isolate, host)))
+        let hosts = self.cluster.hosts_of(&[id]);
+        self.faults
+            .any(|fault| hosts.iter().any(|host| fault.isolates(*host)))
     }
 
     /// The followers that vote and are not cut off, the last one first.
@@ -346,7 +418,7 @@ impl LessonRunner {
         };
         let end = self.cluster.now();
         let start = end.saturating_sub(KEPT);
-        let mut recording = nodes::recorded(self, start, end)?;
+        let (mut recording, _) = nodes::recorded(self, start, end)?;
         for rpc in &mut recording.rpcs {
             rpc.sent += micros(start);
             rpc.received = rpc.received.map(|at| at + micros(start));

@@ -2,6 +2,7 @@
 
 mod clock;
 pub(crate) mod disk;
+mod gates;
 pub(crate) mod network;
 
 use std::net::IpAddr;
@@ -13,6 +14,7 @@ use zonemq_world::{Random, World};
 
 pub(crate) use self::clock::SimClock;
 pub(crate) use self::disk::SimDisk;
+pub(crate) use self::gates::{Gates, Link, VOTE_LATENCY};
 pub(crate) use self::network::{Fabric, SimNetwork};
 use crate::coverage::Coverage;
 

@@ -21,7 +21,9 @@ use zonemq_faults::{LinkRule, Passage};
 use zonemq_world::faulty::Latency;
 use zonemq_world::{Address, Host, Listener, Network};
 
+use super::gates::{Gate, Gates};
 use super::{SimRandom, elapsed};
+use crate::addresses::FIRST_PEER_PORT;
 use crate::coverage::Coverage;
 
 /// Number of bytes that a reader takes from turmoil in advance.
@@ -53,6 +55,8 @@ struct FabricState {
     closed: BTreeSet<SocketAddr>,
     /// By sender and receiver: what happens to replies instead, on connections that the receiver has opened.
     replies: BTreeMap<(IpAddr, IpAddr), Passage>,
+    /// Only a script has them.
+    gates: Option<Gates>,
 }
 
 impl FabricState {
@@ -88,6 +92,12 @@ impl Fabric {
             random: SimRandom::new(seed, "network"),
             coverage: coverage.clone(),
         }
+    }
+
+    /// Gives all further connections between nodes a gate. If such a connection has lost packets, it is reset as soon as
+    /// its link works again, so that the repair shows at once.
+    pub(crate) fn add_gates(&self) -> Gates {
+        self.state.lock().gates.get_or_insert_default().clone()
     }
 
     /// Sets the rule for all packets from `from` to `to`.
@@ -179,9 +189,18 @@ impl SimNetwork {
         }
     }
 
-    fn stream(&self, inner: turmoil::net::TcpStream, peer: IpAddr) -> SimStream {
+    /// `port` is that of the listener.
+    fn stream(&self, inner: turmoil::net::TcpStream, peer: IpAddr, port: u16) -> SimStream {
+        let gates = self
+            .fabric
+            .state
+            .lock()
+            .gates
+            .clone()
+            .filter(|_| port == FIRST_PEER_PORT);
         SimStream {
             inner,
+            gate: gates.map(|gates| gates.open((peer, self.me))),
             is_opener: false,
             fabric: self.fabric.clone(),
             me: self.me,
@@ -230,7 +249,7 @@ impl Network for SimNetwork {
         let stream = turmoil::net::TcpStream::connect(address).await?;
         Ok(SimStream {
             is_opener: true,
-            ..self.stream(stream, address.ip())
+            ..self.stream(stream, address.ip(), address.port())
         })
     }
 }
@@ -251,7 +270,8 @@ impl Listener for SimListener {
 
     async fn accept(&self) -> io::Result<(SimStream, SocketAddr)> {
         let (stream, peer) = self.inner.accept().await?;
-        Ok((self.network.stream(stream, peer.ip()), peer))
+        let port = self.inner.local_addr()?.port();
+        Ok((self.network.stream(stream, peer.ip(), port), peer))
     }
 }
 
@@ -264,6 +284,7 @@ enum Arrival {
 /// A connection.
 pub(crate) struct SimStream {
     inner: turmoil::net::TcpStream,
+    gate: Option<Gate>,
     fabric: Fabric,
     me: IpAddr,
     peer: IpAddr,
@@ -283,25 +304,52 @@ pub(crate) struct SimStream {
 impl SimStream {
     /// Takes data that turmoil has delivered.
     fn take_arrivals(&mut self, context: &mut Context<'_>) {
+        match self
+            .gate
+            .as_ref()
+            .map(|gate| gate.delivered(context.waker()))
+        {
+            Some(Some(parts)) => parts
+                .into_iter()
+                .for_each(|it| self.arrive(Arrival::Bytes(it), Duration::ZERO)),
+            Some(None) => self.arrive(
+                Arrival::End(Err(io::ErrorKind::ConnectionReset.into())),
+                Duration::ZERO,
+            ),
+            None => {}
+        }
         while !self.has_ended && self.inbox_bytes < INBOX_BYTES {
-            let mut buffer = ReadBuf::new(&mut self.space);
+            let is_lost = self.gate.is_some()
+                && (self.is_dumb
+                    || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
+            let (mut buffer, mut latency) = (ReadBuf::new(&mut self.space), Duration::ZERO);
             let arrival = match Pin::new(&mut self.inner).poll_read(context, &mut buffer) {
                 Poll::Pending => return,
                 Poll::Ready(Err(error)) => Arrival::End(Err(error)),
                 Poll::Ready(Ok(())) if buffer.filled().is_empty() => Arrival::End(Ok(())),
-                Poll::Ready(Ok(())) => Arrival::Bytes(Bytes::copy_from_slice(buffer.filled())),
+                Poll::Ready(Ok(())) => match self.gate.as_mut().filter(|_| !is_lost) {
+                    None => Arrival::Bytes(Bytes::copy_from_slice(buffer.filled())),
+                    Some(gate) => {
+                        let passed;
+                        (passed, latency) = gate.arrived(buffer.filled());
+                        Arrival::Bytes(passed)
+                    }
+                },
             };
-            self.arrive(arrival);
+            self.arrive(arrival, latency);
         }
     }
 
-    fn arrive(&mut self, arrival: Arrival) {
+    fn arrive(&mut self, arrival: Arrival, latency: Duration) {
         let rule = self.fabric.rule(self.peer, self.me);
         let length = match &arrival {
             Arrival::Bytes(bytes) => bytes.len(),
             Arrival::End(_) => 0,
         };
         self.has_ended = matches!(arrival, Arrival::End(_));
+        if self.has_ended {
+            self.gate.iter().for_each(Gate::close);
+        }
         match rule.passage {
             Passage::Open => {}
             Passage::Held => self.fabric.coverage.add("network: packets held", 1),
@@ -312,7 +360,11 @@ impl SimStream {
             self.fabric.coverage.add("network: packets swallowed", 1);
             return;
         }
-        let mut due = elapsed() + self.fabric.lateness(&rule);
+        if length == 0 && !self.has_ended {
+            // The gate holds all of it.
+            return;
+        }
+        let mut due = elapsed() + latency + self.fabric.lateness(&rule);
         // Packets can overtake each other, but TCP delivers them in order.
         due = due.max(self.last_due);
         if rule.bytes_per_second.is_some() {
@@ -324,6 +376,16 @@ impl SimStream {
         self.last_due = due;
         self.inbox_bytes += length;
         self.inbox.push_back((due, arrival));
+    }
+
+    /// Whether a connection with a gate has lost packets on a link that works again.
+    fn is_reset(&self, reader: &Waker) -> bool {
+        if !self.is_dumb || self.gate.is_none() {
+            return false;
+        }
+        let mut state = self.fabric.state.lock();
+        state.wait(self.peer, self.me, reader);
+        state.rule(self.peer, self.me).passage == Passage::Open
     }
 
     /// Completes when the first data may be read.
@@ -363,6 +425,9 @@ impl AsyncRead for SimStream {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         this.take_arrivals(context);
+        if this.is_reset(context.waker()) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
+        }
         ready!(this.poll_due(context));
         match this.inbox.front_mut() {
             Some((_, Arrival::Bytes(bytes))) => {
@@ -389,7 +454,11 @@ impl AsyncWrite for SimStream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match ready!(Pin::new(&mut self.inner).poll_write(context, bytes)) {
+        let written = ready!(Pin::new(&mut self.inner).poll_write(context, bytes));
+        if let (Some(gate), Ok(length)) = (&mut self.gate, &written) {
+            gate.sent(&bytes[..*length]);
+        }
+        match written {
             // The peer's reset was lost, so the data is lost without an error.
             Err(_) if self.fabric.rule(self.peer, self.me).passage != Passage::Open => {
                 Poll::Ready(Ok(bytes.len()))

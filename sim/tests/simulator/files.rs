@@ -1,9 +1,9 @@
-//! Tests with files of users: scripts of the sandbox, and the settings of scenarios.
+//! Tests with scenario files of users.
 
 use crate::simulate;
 
 /// Writes a file, and runs the simulator with it as the second argument.
-fn simulate_file(code: i32, command: &str, text: &str, options: &[&str]) -> String {
+pub(crate) fn simulate_file(code: i32, command: &str, text: &str, options: &[&str]) -> String {
     let file = tempfile::Builder::new().suffix(".toml").tempfile().unwrap();
     std::fs::write(&file, text).unwrap();
     simulate(
@@ -12,90 +12,10 @@ fn simulate_file(code: i32, command: &str, text: &str, options: &[&str]) -> Stri
     )
 }
 
-/// The solutions of the exercises in `docs/teaching.md`.
-#[test]
-fn short_script_breaks_a_guarantee_without_each_rule_and_none_with_it() {
-    for (rule, steps, broken) in [
-        ("sync-before-answering", "send n1, cut-power all", "no loss"),
-        ("wait-for-commit", "isolate n1, send n1", "no loss"),
-        (
-            "compare-logs",
-            "crash n3, send n1, cut-power all, restart n3, restart n2",
-            "no loss",
-        ),
-        (
-            "store-the-vote",
-            "cut-power-after-vote n3, crash n1, isolate n2, restart n3, restart n1",
-            "election safety",
-        ),
-    ] {
-        let steps = steps.split(", ").map(|step| match step.split_once(' ') {
-            Some(("send", node)) => {
-                format!("[[step]]\ndo = 'send'\nbody = 'apple'\nvia = '{node}'\n")
-            }
-            Some((verb, target)) => format!("[[step]]\ndo = '{verb}'\ntarget = '{target}'\n"),
-            None => format!("[[step]]\ndo = '{step}'\n"),
-        });
-        let script: String = steps.collect();
-        simulate_file(0, "play", &script, &[]);
-        let text = simulate_file(1, "play", &script, &["--without", rule]);
-        assert!(text.contains(&format!("\n  {broken}: ")), "{text}");
-    }
-}
-
 #[test]
 fn duration_with_a_unit_gives_the_same_run_as_seconds() {
     let run = |time| simulate(0, &["run", "smoke", "--brief", "--trace-hash", time]);
     assert_eq!(run("--duration=1500ms"), run("--seconds=1.5"));
-}
-
-#[test]
-fn responses_get_lost_only_from_the_next_request_on() {
-    let script = "step = [{ do = 'add-node', expect = 'joined' }, { do = 'lose-responses' }, \
-                  { do = 'replace-node', expect = 'replaced' }]";
-    simulate_file(0, "play", script, &[]);
-}
-
-#[test]
-fn new_step_of_a_script_does_not_change_the_earlier_ones() {
-    let first = "[[step]]\ndo = 'crash'\ntarget = 'leader'\n";
-    let step_1 = |script: &str| {
-        let story: serde_json::Value =
-            serde_json::from_str(&simulate_file(0, "play", script, &["--json"])).unwrap();
-        story["steps"][0].clone()
-    };
-    let alone = step_1(first);
-    assert_eq!(alone["seen"], "n2 leads in term 2.");
-    assert_eq!(
-        alone,
-        step_1(&format!(
-            "{first}[[step]]\ndo = 'send'\nbody = 'a'\nvia = 'n3'\n"
-        ))
-    );
-}
-
-#[test]
-fn script_that_misses_its_expectation_or_never_ends_is_told_so() {
-    let text = simulate_file(
-        2,
-        "play",
-        "[[step]]\ndo = 'receive'\nexpect = 'received'\nbody = 'a'\n",
-        &[],
-    );
-    assert!(
-        text.contains("received nothing. This is not what the step expects."),
-        "{text}"
-    );
-    let text = simulate_file(
-        3,
-        "play",
-        &"[[step]]\ndo = 'wait'\nseconds = 10\n".repeat(40),
-        &[],
-    );
-    assert!(
-        text.starts_with("step 31: a script takes at most 5 simulated minutes"),
-        "{text}"
-    );
 }
 
 #[test]

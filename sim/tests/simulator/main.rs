@@ -3,6 +3,7 @@
 
 mod closed_pipe;
 mod files;
+mod scripts;
 
 use std::process::{Command, Output};
 use std::sync::Mutex;
@@ -298,12 +299,6 @@ fn operator_who_follows_the_diagnosis_always_gets_a_whole_cluster() {
 fn backup_during_faults_is_complete_and_its_copy_never_harms_the_original() {
     let text = simulate(0, &["groups", "backup", "--seeds", "0..8"]);
     assert!(text.contains(": 8 passed"), "{text}");
-}
-
-#[test]
-fn every_tutorial_lesson_passes_its_checks_in_the_simulator() {
-    let text = simulate(0, &["lecture"]);
-    assert_eq!(text.matches(": shows what it says").count(), 11, "{text}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use openraft::error::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::command::{Batch, Reply, Request};
+use zonemq_queue::command::{Batch, Outcome, Reply, Request};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::messages::identity::Identity;
 use zonemq_world::{Random, World};
@@ -136,7 +136,13 @@ async fn propose(
     {
         let mut guess = applied::read(applied, Clone::clone);
         let predicted = guess.apply(&batch, &logged).replies;
-        distribute(Ok(predicted), std::mem::take(&mut replies));
+        // Other replies depend on entries that are not applied yet, and would be wrong even without a fault.
+        if predicted
+            .iter()
+            .all(|reply| matches!(reply, Ok(Outcome::Sent(_))))
+        {
+            distribute(Ok(predicted), std::mem::take(&mut replies));
+        }
     }
     let (responder, done) = ProgressResponder::complete_only();
     let handed_over = raft.client_write_ff(payload, Some(responder)).await;

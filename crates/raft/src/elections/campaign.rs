@@ -29,10 +29,27 @@ impl Elections {
             let leader = leadership.borrow_and_update().leader;
             tokio::select! {
                 changed = leadership.changed() => if changed.is_err() { return },
-                () = self.perform(Event::Leader(leader), leader, &random) => {
+                () = self.until_round_begins(leader, &random) => {
                     self.perform(Event::Done, leader, &random).await;
                 }
             }
+        }
+    }
+
+    async fn until_round_begins(&self, leader: Option<NodeId>, random: &impl Random) {
+        let timed_out = async {
+            loop {
+                self.time_outs.notified().await;
+                self.guard.until_complete().await;
+                if matches!(self.step(Event::TimeOut), Action::BeginRound) {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.perform(Event::Leader(leader), leader, random) => {}
+            () = timed_out => {}
         }
     }
 

@@ -68,6 +68,9 @@ impl HeartbeatReplies {
             }
             now.vote.leader_id.term
         };
+        if is_injected(Bug::LeadershipNotConfirmed) {
+            return true;
+        }
         let is_followed = |latest: &BTreeMap<NodeId, HeartbeatReply>| {
             let follows = |node| match latest.get(&node) {
                 Some(HeartbeatReply::Accepted { term: its, sent }) => {

@@ -24,6 +24,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::membership::members::Membership;
@@ -74,6 +75,8 @@ pub(crate) struct Elections {
     pub(crate) guard: VoteGuard,
     pub(crate) membership: Membership,
     pub(crate) machine: SharedMachine,
+    /// Ends the election timeout early.
+    pub(crate) time_outs: Arc<Notify>,
 }
 
 impl Elections {

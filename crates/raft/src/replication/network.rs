@@ -19,6 +19,7 @@ use openraft::{EmptyNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
 
 use crate::background::Pace;
@@ -323,6 +324,9 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        if is_injected(Bug::SnapshotNotSent) {
+            return Err(StreamingError::Closed(cancel.await));
+        }
         let sent = transfer::send(
             &self.peers,
             self.target,

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use bytes::Bytes;
 use futures_util::future::ready;
 use futures_util::{Stream, StreamExt, stream};
-use openraft::raft::SnapshotResponse;
+use openraft::raft::{SnapshotResponse, StreamAppendError};
 use tokio::sync::{Mutex, mpsc};
 use zonemq_recording::{MessageStep, Recorder};
 
@@ -145,7 +145,7 @@ impl GroupService {
     /// Encodes the reply to a candidate.
     fn voted(&self, peer: NodeId, service: Service, response: &VoteResponse) -> Vec<u8> {
         let recorder = &self.elections.peers.me.recorder_of(self.guard.group);
-        message_trace::about_vote_reply(recorder, peer, service, response);
+        message_trace::about_reply(recorder, peer, service, response.vote_granted);
         codec::encode(response)
     }
 
@@ -207,6 +207,15 @@ impl GroupService {
         let mut results = pin!(self.raft.stream_append(followed));
         while let Some(result) = results.next().await {
             let result = result.map_err(refusal)?;
+            if let Err(StreamAppendError::Conflict(_)) = result {
+                let Responder {
+                    recorder,
+                    node,
+                    service,
+                    ..
+                } = &rpc.responder;
+                message_trace::about_reply(recorder, *node, *service, false);
+            }
             rpc.responder.reply(self.appended(&result)).await;
         }
         Ok(())

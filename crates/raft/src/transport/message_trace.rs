@@ -6,7 +6,7 @@
 use zonemq_recording::{EventKind, MessageStep, Recorder, RpcSummary};
 
 use crate::transport::frame::Service;
-use crate::types::{AppendRequest, NodeId, VoteRequest, VoteResponse};
+use crate::types::{AppendRequest, NodeId, VoteRequest};
 
 /// The target of these events. Tools rely on it and on the names of the fields.
 pub const TARGET: &str = "zonemq_raft::message_trace";
@@ -59,14 +59,8 @@ pub(crate) fn about_vote(
     about(recorder, peer, service, false, says);
 }
 
-/// Describes the next reply to this peer.
-pub(crate) fn about_vote_reply(
-    recorder: &Recorder,
-    peer: NodeId,
-    service: Service,
-    response: &VoteResponse,
-) {
-    let granted = response.vote_granted;
+/// Describes the next reply to this peer: whether it gets a vote, or that its entries do not fit the log.
+pub(crate) fn about_reply(recorder: &Recorder, peer: NodeId, service: Service, granted: bool) {
     about(recorder, peer, service, true, RpcSummary::Vote { granted });
 }
 

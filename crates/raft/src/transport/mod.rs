@@ -19,4 +19,5 @@ pub(crate) mod recent_times;
 mod round_trips;
 pub(crate) mod rpc_client;
 pub(crate) mod rpc_server;
+pub(crate) mod tap;
 pub(crate) mod write_buffer;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
-use zonemq_lessons::{BUNDLED, Lesson, Rule};
+use zonemq_lessons::{BUNDLED, Lesson, Rule, script_in_link};
 
 use super::simulator;
 use crate::failure::Failure;
@@ -21,14 +21,17 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// Options of `zonemq play`.
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if a step did not have its expected result, 3 if nothing was judged"
+    after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if a step did not have its expected result, 3 if nothing was judged. With --exercise: 0 if the answer is right, 1 if it is wrong"
 )]
 pub(crate) struct PlayArgs {
-    /// File with the steps, or a bundled lesson
+    /// File with the steps, a link from the sandbox, or a bundled lesson
     script: String,
     /// Switch off this rule of Raft, instead of the one that the file names
     #[arg(long, value_name = "RULE", value_parser = rules())]
     without: Option<String>,
+    /// Grade the script as the answer to this bundled exercise, or to the one in this file
+    #[arg(long, conflicts_with = "without")]
+    exercise: Option<String>,
 }
 
 fn rules() -> PossibleValuesParser {
@@ -47,7 +50,12 @@ pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
     let mut command = simulator::command("play")?;
     command
         .arg(file.path())
-        .args(args.without.iter().map(|rule| format!("--without={rule}")));
+        .args(args.without.iter().map(|rule| format!("--without={rule}")))
+        .args(
+            args.exercise
+                .iter()
+                .map(|name| format!("--exercise={name}")),
+        );
     simulator::forward(command).await
 }
 
@@ -58,8 +66,14 @@ pub(super) struct Script {
 }
 
 impl Script {
-    /// A bundled lesson, or else the file with this name.
+    /// A bundled lesson, or else the file with this name, or else the script in this link.
     pub(super) fn read(name: &str) -> Result<Script, Failure> {
+        if let Some(text) = script_in_link(name).filter(|_| !Path::new(name).exists()) {
+            let text = text.map_err(|error| Failure::Usage(error.to_string()))?;
+            let lesson = zonemq_lessons::parse("script", &text)
+                .map_err(|error| Failure::Usage(format!("the script in the link: {error}")))?;
+            return Ok(Script { text, lesson });
+        }
         let text = match BUNDLED.iter().find(|(known, _)| *known == name) {
             Some((_, text)) => (*text).to_owned(),
             None => text_file::read(Path::new(name))
@@ -84,12 +98,19 @@ impl Script {
 
     /// Runs the script, and returns its [`Story`](zonemq_lessons::Story) as JSON. `without` replaces its rule.
     pub(super) async fn record(&self, without: Option<Rule>) -> Result<String, Failure> {
+        let without = without.map(|rule| format!("--without={}", rule.name()));
+        self.capture("--json", without).await
+    }
+
+    /// Runs the script with an option of the simulator, and returns what that prints in this format.
+    pub(super) async fn capture(
+        &self,
+        format: &str,
+        option: Option<String>,
+    ) -> Result<String, Failure> {
         let file = self.save()?;
         let mut command = simulator::command("play")?;
-        command
-            .arg(file.path())
-            .arg("--json")
-            .args(without.map(|rule| format!("--without={}", rule.name())));
+        command.arg(file.path()).arg(format).args(option);
         let recorded = tokio::time::timeout(TIMEOUT, simulator::capture(command)).await;
         recorded.map_err(|_| {
             anyhow!(

@@ -9,16 +9,15 @@ use std::sync::Arc;
 use anyhow::Context;
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Request, State};
+use axum::extract::{RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
-use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
-use zonemq_lessons::{FileError, MAX_FILE_BYTES};
+use zonemq_lessons::{Exercise, FileError, MAX_FILE_BYTES};
 
 use super::play::Script;
 use super::simulator;
@@ -33,23 +32,30 @@ const MAX_RUNS: usize = 2;
 /// Options of `zonemq sandbox`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SandboxArgs {
-    /// Begin with the steps of this file or bundled lesson [default: no steps]
+    /// Begin with the steps of this file, link or bundled lesson [default: no steps]
     script: Option<String>,
     /// Port of the page on 127.0.0.1 [default: a free one]
     #[arg(long)]
     port: Option<u16>,
+    /// Print the page, to which `scripts/sandbox-page` adds the simulator
+    #[arg(long, hide = true)]
+    print_page: bool,
 }
 
 /// Serves the page until the user stops it.
 pub(crate) async fn run(args: SandboxArgs) -> Result<(), Failure> {
     let script = args.script.as_deref().map(Script::read).transpose()?;
+    let page = zonemq_console::sandbox_page(script.as_ref().map_or("", |script| &script.text));
+    if args.print_page {
+        print_line!("{page}");
+        return Ok(());
+    }
     simulator::command("play")?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let wanted = SocketAddr::from((Ipv4Addr::LOCALHOST, args.port.unwrap_or(0)));
     let listener = TcpListener::bind(wanted).await;
     let listener =
         listener.with_context(|| format!("cannot listen on {wanted}: choose another --port"))?;
-    let page = zonemq_console::sandbox_page(script.as_ref().map_or("", |script| &script.text));
     let routes = Router::new()
         .route("/", get(([(header::X_FRAME_OPTIONS, "DENY")], Html(page))))
         .route("/play", post(play))
@@ -85,9 +91,11 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
             .is_none_or(|origin| *origin == format!("http://{host}"))
 }
 
-/// `POST /play`: runs the script in the body. Returns the keys of the file, the lesson, and its recording.
+/// `POST /play?exercise=NAME`: runs the script in the body. Returns the keys of the file, the lesson, its recording, and
+/// its grade if a bundled exercise is named.
 async fn play(
     State(runs): State<Arc<Semaphore>>,
+    RawQuery(query): RawQuery,
     body: Body,
 ) -> Result<Response, (StatusCode, String)> {
     let bad = |problem: &dyn std::fmt::Display| {
@@ -101,14 +109,20 @@ async fn play(
         .map_err(|_| bad(&FileError::TooLarge))?;
     let text = text_file::decode(&bytes).map_err(|error| bad(&error))?;
     let lesson = zonemq_lessons::parse("script", &text).map_err(|error| bad(&error))?;
-    let keys: toml::Table = toml::from_str(&text).map_err(|error| bad(&error))?;
+    let exercise = query
+        .as_deref()
+        .and_then(|query| query.strip_prefix("exercise="));
+    // The simulator would take any other name for a file.
+    let exercise =
+        exercise.map(|name| Exercise::named(name).ok_or_else(|| bad(&"there is no such exercise")));
+    let option = exercise
+        .transpose()?
+        .map(|exercise| format!("--exercise={}", exercise.name));
     let script = Script { text, lesson };
     let _turn = runs.acquire().await;
-    let story = script.record(None).await.map_err(|failure| bad(&failure))?;
-    let answer = format!(
-        "{{\"keys\":{},\"lesson\":{},\"story\":{story}}}",
-        json!(keys),
-        json!(script.lesson)
-    );
+    let answer = script
+        .capture("--for-page", option)
+        .await
+        .map_err(|failure| bad(&failure))?;
     Ok(([(header::CONTENT_TYPE, "application/json")], answer).into_response())
 }

@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use zonemq_bug_injection::{Bug, are_election_timers_stopped, is_injected};
+
 use super::{Action, Machine, Phase, Time, View};
 use crate::elections::timing::{
     CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT,
@@ -118,6 +120,12 @@ impl Machine {
         if self.lost_at < self.last_heard {
             self.lost_rounds = 0;
         }
+        if is_injected(Bug::EqualElectionTimeouts) {
+            return (
+                Phase::Pausing,
+                Action::Sleep(view.now + ELECTION_TIMEOUT.get()),
+            );
+        }
         if self.lost_rounds > 0 {
             return (Phase::Pausing, Action::Draw);
         }
@@ -133,7 +141,12 @@ impl Machine {
     }
 
     pub(super) fn on_caught_up(&self, view: &View) -> (Phase, Action) {
-        if self.deferred_until > view.now {
+        if are_election_timers_stopped() {
+            (
+                Phase::Deferring,
+                Action::Sleep(view.now + CANDIDATE_STAGGER.get()),
+            )
+        } else if self.deferred_until > view.now {
             (Phase::Deferring, Action::Sleep(self.deferred_until))
         } else if self.last_heard != self.heard_before {
             (Phase::Starting, Action::AwaitMembership)

@@ -58,6 +58,8 @@ pub(super) enum Event {
     Done,
     ConnectionClosed,
     LeaseTimer,
+    /// The election timeout is over, whatever the timer says.
+    TimeOut,
     Random(u64),
     /// The reply of a voter, or `None` if the request has failed.
     Reply(NodeId, Option<VoteResponse>),
@@ -151,6 +153,9 @@ impl Machine {
                 (phase, Action::SetLeaseTimer(follower::lease_end(view)))
             }
             (Phase::Watching(_), Event::LeaseTimer) if !self.has_lease(view) => self.pause(view),
+            (Phase::Watching(_) | Phase::Pausing | Phase::Deferring, Event::TimeOut) => {
+                (Phase::Due, Action::BeginRound)
+            }
             (Phase::Pausing, Event::Random(random)) => self.back_off(view, random),
             (Phase::Pausing, Event::Done) => (Phase::CatchingUp, Action::AwaitLog),
             (Phase::CatchingUp, Event::Done) => self.on_caught_up(view),

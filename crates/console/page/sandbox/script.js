@@ -1,5 +1,5 @@
-// A script of the sandbox. It has the keys of its file: { without, step: [{ do, target, body, via }] } and the texts of
-// a lesson, if it was opened from one.
+// A script of the sandbox. It has the keys of its file: { without, voters, step: [{ do, target, body, via }] } and the
+// texts of a lesson, if it was opened from one.
 
 // The bodies of messages, which the picture shows.
 const BODIES = ["apple", "bread", "cheese", "date", "egg", "fig", "grape", "honey"];
@@ -21,6 +21,28 @@ export function fileOf({ step, contrast, ...head }) {
   return [tomlLines(head), ...tables].filter((part) => part !== "").join("\n");
 }
 
+// The part of an address after `#`, which holds the text of a file in base64 for URLs.
+export function linkOf(file, exercise) {
+  const bytes = Array.from(new TextEncoder().encode(file), (byte) => String.fromCharCode(byte));
+  const encoded = btoa(bytes.join(""))
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replaceAll("=", "");
+  return `#${exercise === undefined ? "" : `exercise=${exercise.name}&`}script=${encoded}`;
+}
+
+// The text of the file in a link. Throws if it cannot be decoded.
+export function fileInLink(encoded) {
+  try {
+    const bytes = atob(encoded.replaceAll("-", "+").replaceAll("_", "/"));
+    return new TextDecoder("utf-8", { fatal: true }).decode(
+      Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)),
+    );
+  } catch {
+    throw new Error("The link is damaged or incomplete: ask for all of it.");
+  }
+}
+
 // A body that no step has sent yet.
 export function nextBody(steps) {
   const used = new Set(steps.flatMap(({ body, bodies }) => bodies ?? [body]));
@@ -32,12 +54,19 @@ const VERBS = {
   "power-loss-after-vote": "Cut the power after the vote of",
   "cut-power": "Cut the power of",
   "cut-power-after-vote": "Cut the power after the vote of",
+  kill: "Crash",
   heal: "Heal all faults",
+  hold: "Hold the messages of",
+  deliver: "Deliver the next message of",
+  drop: "Drop the next message of",
+  release: "Release the messages of",
+  snapshot: "Take a snapshot at",
+  "remove-node": "Remove",
 };
 
 // A step in words.
 export function stepInWords({ do: name, target, machines, body, bodies = [body], via, expect }) {
-  const isLink = name === "cut" && target?.includes("-");
+  const isLink = (name === "cut" || name === "isolate") && target?.includes("-");
   const verb = machines !== undefined ? "power-failure" : isLink ? "cut-the-link" : name;
   const start = VERBS[verb] ?? verb[0].toUpperCase() + verb.slice(1).replaceAll("-", " ");
   // The bodies of a receive are its expected result.
@@ -45,7 +74,13 @@ export function stepInWords({ do: name, target, machines, body, bodies = [body],
   const sent =
     bodies[0] === undefined || isExpected ? [] : [bodies.map((text) => `“${text}”`).join(", ")];
   const alsoSends = target !== undefined && sent.length > 0 ? ["and send"] : [];
-  return [start, target ?? [], alsoSends, sent, via === undefined ? [] : `via ${via}`]
+  return [
+    start,
+    target?.replace("->", " → ") ?? [],
+    alsoSends,
+    sent,
+    via === undefined ? [] : `via ${via}`,
+  ]
     .flat()
     .join(" ");
 }

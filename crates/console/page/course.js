@@ -1,0 +1,61 @@
+// Recorded lessons with their list, in the lecture file and in the sandbox.
+
+import { byId, element } from "./elements.js";
+import { LessonView, presenterKey } from "./lesson.js";
+import { RecordedLesson } from "./recorded_lesson.js";
+
+export class CourseView {
+  // Addresses are `#`, the prefix, and the name of a lesson. `linksOf(lesson)` returns { more, codeAddress }.
+  constructor(course, recorded, prefix, linksOf = () => ({ more: [] })) {
+    Object.assign(this, { course, recorded, prefix, linksOf });
+    this.view = new LessonView(byId("lesson"));
+    const item = (lesson) =>
+      element(
+        "li",
+        {},
+        element("a", { href: this.addressOf(lesson) }, lesson.title),
+        element("p", {}, lesson.goal),
+      );
+    byId("lessons").append(...course.lessons.map(item));
+    // A presenter's key starts the first lesson. This listener comes after that of the lesson, which may just have ended.
+    addEventListener("keydown", (event) => {
+      if (
+        !event.defaultPrevented &&
+        byId("lessons").offsetParent !== null &&
+        presenterKey(event) > 0
+      )
+        location.hash = this.addressOf(course.lessons[0]);
+    });
+  }
+
+  // Without a lesson, it is the address of the list.
+  addressOf(lesson) {
+    return `#${this.prefix}${encodeURIComponent(lesson?.name ?? "")}`;
+  }
+
+  // Opens what the address names: "#learn=minority/3" is a step. Any other address shows the list.
+  open() {
+    const [wanted, step] = location.hash.replace(/^#(learn=)?/, "").split("/");
+    const { lessons } = this.course;
+    const at = lessons.findIndex((lesson) => encodeURIComponent(lesson.name) === wanted);
+    byId("lessons").hidden = at >= 0;
+    if (at < 0) return this.view.close();
+    const [lesson, following] = lessons.slice(at);
+    const next = {
+      title: following === undefined ? undefined : `Next: ${following.title}`,
+      open: () => {
+        location.hash = this.addressOf(following);
+      },
+    };
+    const all = element("a", { href: this.addressOf() }, "All lessons");
+    const { more, codeAddress } = this.linksOf(lesson);
+    const given = new RecordedLesson(lesson, this.recorded[lesson.name]);
+    return this.view.open(this.course, lesson, given, step, {
+      next,
+      other: [all, ...more, " · Keys: → and ←, or Page Down and Page Up"],
+      addressOf: (number) => `${this.addressOf(lesson)}/${number}`,
+      recorded: async (name) => this.recorded[name],
+      codeAddress,
+    });
+  }
+}

@@ -1,0 +1,234 @@
+// The sandbox: each action adds a step to the script. The simulator runs the script from its seed, and the new step is
+// played.
+
+import { byId, element, keep, say } from "../elements.js";
+import { Player } from "../player.js";
+import { RecordedLesson } from "../recorded_lesson.js";
+import { showVerdict } from "../verdict.js";
+import { actionsOfCluster, actionsOfHeld } from "./actions.js";
+import { fileInLink, fileOf, linkOf, nextBody, stepInWords } from "./script.js";
+import { cancel, simulate } from "./simulator.js";
+import { Targets } from "./targets.js";
+
+export const [page, recordings] = JSON.parse(byId("data").textContent);
+const player = new Player(byId("played"));
+const targets = new Targets(player.svg, drawButtons);
+const ofCluster = element("div", { class: "row actions", role: "group", "aria-label": "Actions" });
+const waiting = element("ul", { id: "waiting", "aria-label": "Waiting messages" });
+player.all.before(ofCluster, waiting);
+player.speed.value = "2";
+player.tells(false);
+
+// The script, of which the first `done` steps have been run. The others remain until the user continues differently.
+let state = { script: { step: [] }, done: 0, exercise: undefined };
+// The address of that state; null until there is a picture.
+let address = null;
+// Actions are run in the order of their clicks.
+let queued = Promise.resolve();
+let pending = 0;
+
+const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
+
+// Runs the first steps of a script, and shows the last of them. If that fails, everything stays as it was.
+async function run(changes, result) {
+  const next = { ...state, ...changes };
+  if (next.exercise !== undefined) next.script = { ...next.script, without: next.exercise.without };
+  const { script, done, exercise } = next;
+  // A step that does nothing gives a picture of the start.
+  const step = done === 0 ? [{ do: "wait", seconds: 0 }] : script.step.slice(0, done);
+  const { lesson, story, grade } =
+    result ?? (await simulate(fileOf({ ...script, step }), exercise));
+  state = next;
+  const { steps } = new RecordedLesson({ ...lesson, picture: "cluster" }, story.steps);
+  const { recording } = steps.at(-1);
+  if (done === 0) player.preview(recording, "end");
+  else player.show(recording);
+  targets.show(recording);
+  showVerdict(byId("verdict"), story.broken);
+  drawExercise(grade, story.broken);
+  drawSteps(steps);
+  drawButtons(ofCluster, actionsOfCluster(recording));
+  drawWaiting(recording);
+  address = linkOf(fileOf(untilNow()), exercise);
+  byId("to-sandbox").href = address;
+  if (!byId("sandbox").hidden) history.replaceState(null, "", address);
+}
+
+function enqueue(action) {
+  pending += 1;
+  document.body.setAttribute("aria-busy", true);
+  queued = queued.then(async () => {
+    const problem = await action().then(
+      () => "",
+      (error) => error.message,
+    );
+    say(byId("problem"), problem);
+    byId("problem").hidden = problem === "";
+    if (problem !== "") byId("problem").scrollIntoView({ block: "nearest" });
+    say(byId("copied"), "");
+    drawSettings();
+    pending -= 1;
+    document.body.setAttribute("aria-busy", pending > 0);
+  });
+}
+
+function append(step) {
+  const before = untilNow().step;
+  const body = step.do === "send" ? { body: nextBody(before) } : {};
+  return run({
+    script: { ...state.script, step: [...before, { ...step, ...body }] },
+    done: state.done + 1,
+  });
+}
+
+const change = (keys) => enqueue(() => run({ script: { ...state.script, ...keys } }));
+
+async function openFile(file, exercise) {
+  if (file === "") return run({ script: { step: [] }, done: 0, exercise });
+  const result = await simulate(file, exercise);
+  const script = { step: [], ...result.keys };
+  return run(
+    { script, done: script.step.length, exercise },
+    script.step.length === 0 ? undefined : result,
+  );
+}
+
+async function openLink(link) {
+  const parameters = new URLSearchParams(link.slice(1));
+  const exercise = page.exercises.find(({ name }) => name === parameters.get("exercise"));
+  if (parameters.has("exercise") && exercise === undefined)
+    throw new Error("The link names an exercise that this page does not have.");
+  const first = exercise === undefined ? page.script : "";
+  await openFile(parameters.has("script") ? fileInLink(parameters.get("script")) : first, exercise);
+}
+
+// Shows the script in the address. A link that cannot be run leaves a sandbox that works.
+export function openSandbox() {
+  const link = location.hash;
+  if (link === address) return;
+  cancel("Another link was opened.");
+  enqueue(() =>
+    openLink(link).catch(async (error) => {
+      if (address === null && pending === 1) await openFile("");
+      throw error;
+    }),
+  );
+}
+
+// Fills an element with a button for each action.
+function drawButtons(parent, actions) {
+  const isAllowed = (step) => step !== false && (state.exercise?.allowed.includes(step.do) ?? true);
+  keep(
+    parent,
+    [...actions.entries()],
+    ([at]) => at,
+    () => element("button", { type: "button" }),
+    (button, [, [label, step]]) => {
+      say(button, label);
+      button.disabled = !isAllowed(step);
+      button.onclick = () => enqueue(() => append(step));
+    },
+  );
+}
+
+// The next message of each link that holds some.
+function drawWaiting(recording) {
+  const nameOf = ({ from, to }) => `${recording.name(from)} → ${recording.name(to)}`;
+  const hadFocus = waiting.contains(document.activeElement);
+  keep(
+    waiting,
+    recording.held.filter(({ messages }) => messages.length > 0),
+    nameOf,
+    (link) =>
+      element(
+        "li",
+        { class: "row", "aria-label": nameOf(link) },
+        element("span", { class: "row" }),
+        element("span"),
+      ),
+    ({ firstChild: buttons, lastChild: words }, link) => {
+      const [next, ...more] = link.messages;
+      say(words, `${nameOf(link)}: ${next}${more.length > 0 ? `, and ${more.length} more` : ""}`);
+      drawButtons(buttons, actionsOfHeld(recording, link).slice(0, 2));
+    },
+  );
+  if (hadFocus && !waiting.contains(document.activeElement))
+    (waiting.querySelector("button") ?? ofCluster.firstChild).focus({ preventScroll: true });
+}
+
+function drawExercise(grade, broken) {
+  const { exercise } = state;
+  byId("exercise").hidden = exercise === undefined;
+  if (exercise === undefined) return say(byId("grade"), "");
+  say(byId("exercise-title"), `Exercise: ${exercise.title}`);
+  say(byId("task"), exercise.task);
+  say(byId("hint"), exercise.hint);
+  // The verdict above it says why an answer is right, and that all guarantees are kept.
+  const why = broken.length === 0 && /^All/.test(grade.reason) ? "" : ` ${grade.reason}`;
+  if (grade.is_right) say(byId("grade"), "✓ The exercise is solved. Hand in the link.", "good");
+  else say(byId("grade"), `The exercise is not solved yet.${why}`, "");
+}
+
+function drawSettings() {
+  const { script, exercise } = state;
+  for (const box of byId("rules").querySelectorAll("input"))
+    box.checked = box.value !== script.without;
+  for (const radio of document.getElementsByName("voters"))
+    radio.checked = Number(radio.value) === (script.voters ?? 3);
+  byId("one-entry").checked = script.entries_per_message === 1;
+  byId("rules").disabled = exercise !== undefined;
+}
+
+function drawSteps(played) {
+  const { script, done } = state;
+  const titles = ["Start", ...script.step.map((step, at) => `${at + 1}. ${stepInWords(step)}`)];
+  const goTo = (count) => enqueue(() => run({ done: Math.min(count, state.script.step.length) }));
+  keep(
+    byId("steps"),
+    [...titles.entries()],
+    ([count]) => count,
+    ([count]) => element("li", {}, element("button", { type: "button", click: () => goTo(count) })),
+    ({ firstChild: button }, [count, title]) => {
+      const seen = count > 0 && count <= done ? played[count - 1].seen : "";
+      button.replaceChildren(title, element("span", { class: "quiet" }, seen));
+      button.className = count > done ? "undone" : "";
+      button.ariaCurrent = count === done ? "step" : null;
+      if (count === done) byId("steps").scrollTop = button.offsetTop;
+    },
+  );
+}
+
+for (const value of page.rules) {
+  const toggle = ({ target: { checked } }) => change({ without: checked ? undefined : value });
+  const box = element("input", { type: "checkbox", value, checked: true, change: toggle });
+  byId("rules").append(element("label", {}, box, page.course.rules[value]));
+}
+for (const radio of document.getElementsByName("voters"))
+  radio.addEventListener("change", () => change({ voters: Number(radio.value) }));
+byId("one-entry").addEventListener("change", ({ target: { checked } }) =>
+  change({ entries_per_message: checked ? 1 : undefined }),
+);
+byId("cancel").addEventListener("click", () => cancel("The run was cancelled."));
+byId("copy").addEventListener("click", async () => {
+  try {
+    await navigator.clipboard.writeText(new URL(address, location).href);
+    say(byId("copied"), "Copied.");
+  } catch {
+    say(byId("copied"), "Copy the address of this page from the browser.");
+  }
+});
+byId("save").addEventListener("click", () => {
+  const href = URL.createObjectURL(new Blob([fileOf(untilNow())], { type: "application/toml" }));
+  element("a", { href, download: "script.toml" }).click();
+  URL.revokeObjectURL(href);
+});
+byId("open").addEventListener("click", () => byId("file").click());
+byId("file").addEventListener("change", ({ target }) => {
+  const [file] = target.files;
+  if (file !== undefined)
+    enqueue(() =>
+      openFile(file, state.exercise).finally(() => {
+        target.value = "";
+      }),
+    );
+});

@@ -1,0 +1,294 @@
+//! The steps that decide what is usually left to timers and to the network: time-outs, single messages, snapshots.
+
+use std::time::Duration;
+
+use serde_json::json;
+use zonemq_bug_injection::{are_election_timers_stopped, set_election_timers_stopped};
+use zonemq_lessons::{Control, HeldLink};
+use zonemq_raft::RaftMessage;
+use zonemq_recording::{Fault as RecordedFault, Recording, micros};
+use zonemq_scenario::{Links, Target};
+
+use super::actions::{Done, FAULT_SHOWN};
+use super::nodes::wait_for;
+use super::runner::LessonRunner;
+use crate::cluster::HostIndex;
+use crate::script::Scripted;
+use crate::world::{Gates, Link};
+
+/// The length of a step while messages are held: enough for an answer, and short enough that a round of an election
+/// lasts for many steps.
+pub(super) const MOMENT: Duration = Duration::from_millis(10);
+/// Time for one round of an election.
+const ROUND: Duration = Duration::from_millis(200);
+
+/// A leader keeps the entries that it is sending, until the connection to a silent follower has timed out.
+const PURGE_WITHIN: Duration = Duration::from_secs(5);
+
+/// A new voter must first keep up with the leader for five seconds, and a leader must hand over.
+const REMOVED_WITHIN: Duration = Duration::from_secs(15);
+
+/// The times during which the election timers stood still.
+#[derive(Debug, Default)]
+pub(super) struct Timers(Vec<(Duration, Option<Duration>)>);
+
+impl Timers {
+    pub(super) fn set_stopped(&mut self, are_stopped: bool, now: Duration) {
+        match self.0.last_mut() {
+            _ if are_stopped == are_election_timers_stopped() => {}
+            Some((_, end)) if !are_stopped => *end = Some(now),
+            _ => self.0.push((now, None)),
+        }
+        set_election_timers_stopped(are_stopped);
+    }
+
+    /// Adds them as faults to a recording that begins at `start`.
+    pub(super) fn add_to(&self, recording: &mut Recording, start: Duration) {
+        let at = |time: Duration| micros(time.saturating_sub(start));
+        let shown = self
+            .0
+            .iter()
+            .filter(|(_, to)| to.is_none_or(|to| to >= start));
+        recording
+            .faults
+            .extend(shown.map(|(from, to)| RecordedFault {
+                words: "stop timers".to_owned(),
+                cut: Vec::new(),
+                from: at(*from),
+                to: to.map(at),
+            }));
+    }
+}
+
+impl LessonRunner {
+    pub(super) fn control(&mut self, control: &Control) -> anyhow::Result<Done> {
+        let now = self.now();
+        let told = match control {
+            Control::TimeOut { who } => return self.time_out(who),
+            Control::Snapshot { who } => return self.take_snapshots(who),
+            Control::RemoveNode { who } => return self.remove(who),
+            Control::StopTimers => {
+                self.timers.set_stopped(true, now);
+                "no node starts an election by itself any more."
+            }
+            Control::StartTimers => {
+                self.timers.set_stopped(false, now);
+                return Ok(Done::Plainly);
+            }
+            Control::Hold {
+                links,
+                only_entries,
+            } => {
+                for (from, to) in self.directions(links) {
+                    self.gates.hold(self.link(from, to), *only_entries);
+                }
+                if *only_entries {
+                    "entries wait from now on."
+                } else {
+                    "votes, entries and their replies wait from now on."
+                }
+            }
+            Control::Deliver(links) => {
+                return Ok(self.next_messages(links, Gates::deliver, "arrives"));
+            }
+            Control::Drop(links) => {
+                return Ok(self.next_messages(links, Gates::drop_next, "is lost"));
+            }
+            Control::Release(links) => {
+                for (from, to) in self.directions(links) {
+                    self.gates.release(self.link(from, to));
+                }
+                return Ok(Done::Plainly);
+            }
+            Control::Repair(links) => {
+                let directions = self.directions(links);
+                self.faults.end(&mut self.cluster, |effect| {
+                    effect.peer.is_some()
+                        && directions.iter().any(|(from, to)| effect.cuts(*from, *to))
+                });
+                return Ok(Done::Plainly);
+            }
+        };
+        Ok(Done::With(told.to_owned()))
+    }
+
+    /// The senders and receivers of a target.
+    fn directions(&self, links: &Links) -> Vec<(HostIndex, HostIndex)> {
+        let (one, other) = match links {
+            Links::Of(target) => (target, &Target::All),
+            Links::OneWay(one, other) | Links::BothWays(one, other) => (one, other),
+        };
+        let mut pairs = Vec::new();
+        for from in self.resolve(one) {
+            for to in self.resolve(other).into_iter().filter(|to| *to != from) {
+                pairs.push((from, to));
+                pairs.extend((!matches!(links, Links::OneWay(..))).then_some((to, from)));
+            }
+        }
+        pairs.sort_unstable();
+        pairs.dedup();
+        pairs
+    }
+
+    fn link(&self, from: HostIndex, to: HostIndex) -> Link {
+        (self.cluster.host(from).ip, self.cluster.host(to).ip)
+    }
+
+    fn next_messages(
+        &self,
+        links: &Links,
+        take: fn(&Gates, Link) -> Option<RaftMessage>,
+        result: &str,
+    ) -> Done {
+        let name = |host| &self.cluster.host(host).name;
+        let told = self.directions(links).into_iter().filter_map(|(from, to)| {
+            if self.faults.any(|fault| fault.cuts(from, to)) {
+                return Some(format!(
+                    "the link from {} to {} is cut",
+                    name(from),
+                    name(to)
+                ));
+            }
+            let message = take(&self.gates, self.link(from, to))?;
+            Some(format!(
+                "the {message} from {} to {} {result}",
+                name(from),
+                name(to)
+            ))
+        });
+        match told.collect::<Vec<_>>() {
+            told if told.is_empty() => Done::Not("no message waits there.".to_owned()),
+            told => Done::With(told.join("; ") + "."),
+        }
+    }
+
+    /// The links that hold messages now.
+    pub(super) fn held(&self) -> Vec<HeldLink> {
+        let name = |ip| {
+            Some(
+                self.cluster
+                    .hosts
+                    .iter()
+                    .find(|host| host.ip == ip)?
+                    .name
+                    .clone(),
+            )
+        };
+        let held = self
+            .gates
+            .waiting()
+            .into_iter()
+            .filter_map(|((from, to), messages)| {
+                let messages = messages.iter().map(ToString::to_string).collect();
+                Some(HeldLink {
+                    from: name(from)?,
+                    to: name(to)?,
+                    messages,
+                })
+            });
+        held.collect()
+    }
+
+    fn time_out(&mut self, who: &Target) -> anyhow::Result<Done> {
+        let voters = self.cluster.voters();
+        let groups = self
+            .resolve(who)
+            .into_iter()
+            .filter_map(|host| self.cluster.group(host));
+        let followers =
+            groups.filter(|group| group.led_term().is_none() && voters.contains(&group.me()));
+        let followers: Vec<_> = followers.collect();
+        if followers.is_empty() {
+            return Ok(Done::Not(
+                "only a running follower with a vote has an election timer.".to_owned(),
+            ));
+        }
+        let statuses = self
+            .cluster
+            .indexes()
+            .filter_map(|host| self.cluster.status(host));
+        let latest = statuses.map(|status| status.vote_term).max().unwrap_or(0);
+        let behind: Vec<_> = followers
+            .iter()
+            .filter(|group| group.status().vote_term < latest)
+            .collect();
+        for group in &followers {
+            group.time_out();
+        }
+        if self.gates.hold_votes() {
+            return Ok(Done::Plainly);
+        }
+        // In its first round, a node that has missed an election only learns the term.
+        if !behind.is_empty() {
+            self.pass(ROUND)?;
+            for group in behind {
+                group.time_out();
+            }
+        }
+        self.pass(ROUND)?;
+        Ok(Done::Plainly)
+    }
+
+    fn take_snapshots(&mut self, who: &Target) -> anyhow::Result<Done> {
+        let mut told = Vec::new();
+        for host in self.resolve(who) {
+            let Some(group) = self.cluster.group(host) else {
+                continue;
+            };
+            let applied = group.applied_index();
+            wait_for(self, group.take_snapshot())?;
+            self.until(FAULT_SHOWN, |_| group.status().snapshot_index >= applied)?;
+            wait_for(self, group.purge_log())?;
+            self.until(PURGE_WITHIN, |_| group.purged_index() >= applied)?;
+            let (name, snapshot) = (&self.cluster.host(host).name, group.status().snapshot_index);
+            told.push(if group.purged_index() >= snapshot {
+                format!("{name} has replaced its log up to entry {snapshot} by a snapshot")
+            } else {
+                format!("{name} has a snapshot up to entry {snapshot}, but keeps the entries that it is sending")
+            });
+        }
+        Ok(if told.is_empty() {
+            Done::Not("only a running node takes a snapshot.".to_owned())
+        } else {
+            Done::With(told.join("; ") + ".")
+        })
+    }
+
+    fn remove(&mut self, who: &Target) -> anyhow::Result<Done> {
+        let Some(id) = self
+            .resolve(who)
+            .first()
+            .map(|host| self.cluster.host(*host).id)
+        else {
+            return Ok(Done::no_target());
+        };
+        if let refused @ Done::Not(_) =
+            self.change_members(id, json!({ "action": "remove", "node": id }))?
+        {
+            return Ok(refused);
+        }
+        let is_member = |runner: &LessonRunner| {
+            let leader = runner
+                .cluster
+                .leader()
+                .and_then(|host| runner.cluster.group(host));
+            leader.is_none_or(|group| group.members().all().contains(&id))
+        };
+        if !self.until(REMOVED_WITHIN, |runner| !is_member(runner))? {
+            return Ok(Done::With(format!(
+                "n{id} will be removed when the other nodes can do without it."
+            )));
+        }
+        self.pass(FAULT_SHOWN)?;
+        let voters: Vec<String> = self
+            .cluster
+            .voters()
+            .iter()
+            .map(|id| format!("n{id}"))
+            .collect();
+        Ok(Done::With(format!(
+            "n{id} is removed; {} vote.",
+            voters.join(", ")
+        )))
+    }
+}
