@@ -5,6 +5,7 @@ import json
 import pathlib
 import re
 import subprocess
+import sys
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
@@ -35,11 +36,9 @@ def linked(metadata: dict[str, Any], program: str) -> list[dict[str, Any]]:
     return sorted(others, key=lambda package: package["name"])
 
 
-def third_party(program: str = "zonemq") -> str:
+def third_party(program: str = "zonemq", target: str = "host-tuple") -> str:
     """One file with all licences, each text once."""
-    host = re.search(r"host: (\S+)", subprocess.check_output(["rustc", "-vV"], text=True))
-    assert host
-    command = ["cargo", "metadata", "--locked", "--format-version=1", "--filter-platform", host[1]]
+    command = ["cargo", "metadata", "--locked", "--format-version=1", "--filter-platform", target]
     metadata = json.loads(subprocess.check_output(command, cwd=ROOT))
     texts = collections.defaultdict(list)
     without = []
@@ -63,4 +62,4 @@ def third_party(program: str = "zonemq") -> str:
 
 
 if __name__ == "__main__":
-    print(third_party())
+    print(third_party(*sys.argv[1:]))

@@ -16,6 +16,7 @@ prerequisites_of() {
     boto3 | clients) echo python openssl ;;
     node) echo node ;;
     console | pages) echo node chromium ;;
+    sandbox) echo python node chromium micromamba ;;
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;

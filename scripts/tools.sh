@@ -54,17 +54,21 @@ conda_packages() { # a folder under .tools/, and packages of conda-forge with th
     echo "$*" >"$folder/packages"
 }
 
-# Runs cargo for other systems, as cheaply as possible. All targets share .tools/cross, and so their build scripts and
-# macros. Zig compiles the parts in C, and links. The standard library is built from its source, so that no target has
-# to be installed.
-cross_cargo() { # `check` or `zigbuild`, and its arguments
+# Runs cargo for another system. All targets share .tools/cross, and so their build scripts and macros. Zig compiles the
+# parts in C. The standard library is built from its source, so that no target has to be installed.
+zig_cargo() { # a command of cargo-zigbuild, and its arguments
     local version
     version="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml).0"
     conda_packages rust "rust=$version" "rust-src=$version"
     python_packages zigbuild scripts/zigbuild.txt
     env -u RUSTC_WORKSPACE_WRAPPER PATH="$PWD/.tools/rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
         CARGO="$PWD/.tools/rust/bin/cargo" CARGO_TARGET_DIR="$PWD/.tools/cross" CARGO_INCREMENTAL=0 \
-        CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false RUSTFLAGS=-Copt-level=0 CFLAGS=-O0 \
         CARGO_ZIGBUILD_CACHE_DIR="$PWD/.tools/zig" ZIG_GLOBAL_CACHE_DIR="$PWD/.tools/zig" RUSTC_BOOTSTRAP=1 \
-        cargo-zigbuild "$@" -Z build-std --locked
+        cargo-zigbuild "$@"
+}
+
+# The same, as cheaply as possible.
+cross_cargo() { # `check` or `zigbuild`, and its arguments
+    CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false RUSTFLAGS=-Copt-level=0 CFLAGS=-O0 \
+        zig_cargo "$@" -Z build-std --locked
 }

@@ -29,6 +29,7 @@ jobs:
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
           - { name: guest, suites: guest, needs_root: true }
           - { name: browser, suites: browser engines }
+          - { name: sandbox, suites: sandbox, needs_micromamba: true }
           - { name: upgrades, suites: upgrade }
           - { name: terraform, suites: terraform, needs_micromamba: true }
           - { name: deployment, suites: alerts kubernetes, needs_micromamba: true }

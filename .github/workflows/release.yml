@@ -7,6 +7,10 @@ on:
   schedule:
     - cron: "23 4 * * 1"
   workflow_dispatch:
+    inputs:
+      publish_sandbox:
+        description: Publish the sandbox with GitHub Pages
+        type: boolean
 permissions:
   contents: read
 
@@ -60,10 +64,42 @@ jobs:
       - uses: actions/upload-artifact@v6
         with: { name: "${{ matrix.runner }}", path: packages, if-no-files-found: error }
 
+  sandbox:
+    needs: version
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install stable --profile minimal
+      - uses: mamba-org/setup-micromamba@v3
+      - run: scripts/sandbox-page packages/sandbox.html
+      - uses: actions/upload-artifact@v6
+        with: { name: sandbox, path: packages, if-no-files-found: error }
+
+  # In the settings of the repository, the source of Pages must be GitHub Actions.
+  pages:
+    needs: [full, sandbox]
+    if: inputs.publish_sandbox
+    runs-on: ubuntu-24.04
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/download-artifact@v7
+        with: { name: sandbox, path: site }
+      - run: mv site/sandbox.html site/index.html
+      - uses: actions/upload-pages-artifact@v4
+        with: { path: site }
+      - id: deploy
+        uses: actions/deploy-pages@v4
+
   release:
-    needs: [full, packages]
+    needs: [full, packages, sandbox]
     if: >-
-      !cancelled() && needs.packages.result == 'success'
+      !cancelled() && needs.packages.result == 'success' && needs.sandbox.result == 'success'
       && (needs.full.result == 'success' || github.event_name == 'schedule')
     runs-on: ubuntu-24.04
     permissions:
@@ -72,7 +108,7 @@ jobs:
       - uses: actions/checkout@v6
         with: { fetch-depth: 0 }
       - uses: actions/download-artifact@v7
-        with: { path: packages }
+        with: { path: packages, pattern: "!github-pages" }
       - name: No two files have the same name
         run: |
           twice="$(basename -a packages/*/* | sort | uniq -d)"
