@@ -101,6 +101,11 @@ pub(crate) async fn answer(
             call.unavailable(&rejection, request_id)
         }
         Ok(reply) => {
+            if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
+                (&reply, &mut call)
+            {
+                call.write_handles_for(router.rules());
+            }
             match (&reply, &mut call) {
                 // A receive with more messages computes their sums side by side itself.
                 (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {

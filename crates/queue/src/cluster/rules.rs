@@ -179,6 +179,11 @@ impl RulesVersion {
         self.0 >= 13
     }
 
+    /// Whether a build that knows these rules accepts receipt handles with dots.
+    pub fn supports_dots_in_handles(self) -> bool {
+        self.0 >= 13
+    }
+
     /// Whether a build that knows these rules serves the node that makes a backup.
     pub fn supports_backup_files(self) -> bool {
         self.0 >= 13

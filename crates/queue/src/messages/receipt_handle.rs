@@ -1,7 +1,8 @@
 //! Receipt handles, which identify a delivery of a message.
 //!
 //! As text, a handle is base64url (without padding) of 33 bytes: version 1, queue, message, receive count, token
-//! (big-endian), and a CRC32C of these, which distinguishes malformed handles from outdated ones.
+//! (big-endian), and a CRC32C of these, which distinguishes malformed handles from outdated ones. A dot takes
+//! the place of each dash: the handles of AWS have none, and its extended client for Python cuts a handle off there.
 //!
 //! In a spread queue, the key of the message [names its partition](MessageKey::partition).
 
@@ -37,8 +38,9 @@ const VERSION: u8 = 1;
 const LENGTH: usize = 1 + 8 + 8 + 4 + 8 + CHECKSUM_LENGTH;
 const CHECKSUM_LENGTH: usize = 4;
 
-impl fmt::Display for ReceiptHandle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ReceiptHandle {
+    /// The text with dashes, which is the only one that nodes of version 0.2 accept.
+    pub fn with_dashes(&self) -> String {
         let mut bytes = [0; LENGTH];
         let mut rest = &mut bytes[..];
         rest.put_u8(VERSION);
@@ -48,7 +50,13 @@ impl fmt::Display for ReceiptHandle {
         rest.put_u64(self.token);
         let (body, checksum) = bytes.split_at_mut(LENGTH - CHECKSUM_LENGTH);
         checksum.copy_from_slice(&crc32c::crc32c(body).to_be_bytes());
-        f.write_str(&URL_SAFE_NO_PAD.encode(bytes))
+        URL_SAFE_NO_PAD.encode(bytes)
+    }
+}
+
+impl fmt::Display for ReceiptHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.with_dashes().replace('-', "."))
     }
 }
 
@@ -57,6 +65,11 @@ impl FromStr for ReceiptHandle {
 
     fn from_str(text: &str) -> Result<Self, InvalidReceiptHandle> {
         let mut bytes = [0; LENGTH];
+        let mut text: [u8; LENGTH / 3 * 4] =
+            text.as_bytes().try_into().or(Err(InvalidReceiptHandle))?;
+        for dot in text.iter_mut().filter(|byte| **byte == b'.') {
+            *dot = b'-';
+        }
         if URL_SAFE_NO_PAD.decode_slice(text, &mut bytes) != Ok(LENGTH) {
             return Err(InvalidReceiptHandle);
         }
@@ -114,14 +127,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn receipt_handles_round_trip_through_text(queue: u64, message: u64, receive_count: u32, token: u64) {
+        fn receipt_handles_have_no_dash_and_both_texts_are_read(queue: u64, message: u64, receive_count: u32, token: u64) {
             let handle = ReceiptHandle {
                 queue: QueueId(queue),
                 message: MessageKey(message),
                 receive_count,
                 token,
             };
+            prop_assert!(!handle.to_string().contains('-'));
             prop_assert_eq!(handle.to_string().parse(), Ok(handle));
+            prop_assert_eq!(handle.with_dashes().parse(), Ok(handle));
         }
 
         #[test]
