@@ -185,10 +185,10 @@ impl Gate {
         for mut frame in self.tap.arrived(bytes) {
             match frame.message {
                 Some(RaftMessage::Entries { last, .. }) if last <= state.setup_until => {
-                    frame.message = None
+                    frame.message = None;
                 }
                 Some(RaftMessage::VoteRequest { .. } | RaftMessage::VoteReply { .. }) => {
-                    latency = VOTE_LATENCY
+                    latency = VOTE_LATENCY;
                 }
                 _ => {}
             }
