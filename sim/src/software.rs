@@ -255,6 +255,7 @@ pub(crate) fn node_config(
         metrics_from: Vec::new(),
         metrics_all_queues: false,
         admin_from: Vec::new(),
+        other_services: None,
         clock_command: ClockCommand::FromAnywhere,
         faults: None,
     }

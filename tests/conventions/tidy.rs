@@ -47,6 +47,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-node",
         &[
+            "zonemq-cloudwatch",
             "zonemq-admin",
             "zonemq-faults",
             "zonemq-keys",
@@ -81,6 +82,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-recording",
         ],
     ),
+    ("zonemq-cloudwatch", &["zonemq-queue", "zonemq-sqs"]),
     ("zonemq-plot", &[]),
     (
         "zonemq-bench",
@@ -155,7 +157,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 const TEST_SUPPORT: [&str; 2] = ["zonemq-test", "zonemq-tests"];
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
-const PURE: [&str; 15] = [
+const PURE: [&str; 16] = [
+    "zonemq-cloudwatch",
     "zonemq-admin",
     "zonemq-faults",
     "zonemq-contracts",

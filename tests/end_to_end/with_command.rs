@@ -1,5 +1,6 @@
 //! `zonemq with` runs a command with a temporary cluster, and removes the cluster afterwards.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -147,4 +148,53 @@ fn queues_from_a_queue_file_exist_before_the_command_starts() {
     let queues = json["queues"].as_array().into_iter().flatten();
     let names: Vec<_> = queues.map(|queue| queue["name"].clone()).collect();
     assert_eq!(names, ["failed", "orders"]);
+}
+
+#[test]
+fn own_keys_and_region_take_effect_and_what_may_mislead_the_command_is_named() {
+    let (temporary, files) = (folder(), folder());
+    let (keys, queues) = (files.path().join("keys"), files.path().join("queues.toml"));
+    std::fs::write(&keys, "alias/old disabled\n").expect("writable");
+    let queue = "[queues.orders]\nattributes = { KmsMasterKeyId = 'alias/old' }\n";
+    std::fs::write(&queues, queue).expect("writable");
+    let mut command = with(temporary.path(), &["--region", "eu-west-1"]);
+    command
+        .arg("--kms-keys")
+        .arg(keys)
+        .arg("--queues")
+        .arg(queues);
+    command
+        .args(["--", "sh", "-c", "echo $AWS_REGION; $0 send orders m"])
+        .arg(binary::path());
+    command.env("ZONEMQ_KMS_KEYS", "other-keys");
+    command.env("ORDERS", "http://localhost:9879/000000000000/orders");
+    let output = command.output().expect("it runs");
+    assert_eq!(stdout_of(&output), "eu-west-1\n");
+    let errors = binary::errors(&output);
+    for text in [
+        "ZONEMQ_KMS_KEYS is ignored",
+        "ORDERS is the URL of a queue at localhost:9879",
+        "disabled",
+    ] {
+        assert!(errors.contains(text), "{errors}");
+    }
+}
+
+#[test]
+fn aws_cli_gets_the_endpoint_of_the_cluster_only_for_its_services() {
+    let (temporary, programs) = (folder(), folder());
+    let aws = programs.path().join("aws");
+    std::fs::write(&aws, "#!/bin/sh\necho \"$1\"\n").expect("writable");
+    std::fs::set_permissions(aws, PermissionsExt::from_mode(0o755)).expect("it is ours");
+    let calls =
+        "aws --cli-binary-format raw sqs x; aws sts x; aws s3 ls; aws sns x --endpoint-url own";
+    let mut command = with(temporary.path(), &["--", "/bin/sh", "-c", calls]);
+    let output = command
+        .env("PATH", programs.path())
+        .output()
+        .expect("it runs");
+    assert_eq!(
+        stdout_of(&output),
+        "--endpoint-url\n--endpoint-url\ns3\nsns\n"
+    );
 }

@@ -269,6 +269,8 @@ pub struct NodeConfig {
     pub clock_command: ClockCommand,
     /// What a server for tests or development has before it is ready.
     pub setup: Setup,
+    /// Where a server for tests passes requests for other services of AWS.
+    pub other_services: Option<OtherServices>,
     /// Injected faults; `None` if fault injection is disabled.
     pub faults: Option<ActiveFaults>,
 }
@@ -279,4 +281,13 @@ pub(crate) fn log_folder(data: &Path) -> PathBuf {
 
 pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
     data.join("snapshots")
+}
+
+/// Another emulator of AWS, which shares the address of a server for tests.
+#[derive(Clone, Debug)]
+pub struct OtherServices {
+    /// Where it listens for plain HTTP.
+    pub address: zonemq_world::Address,
+    /// Whether callers on other machines reach it too.
+    pub from_anywhere: bool,
 }

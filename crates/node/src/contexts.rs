@@ -165,6 +165,8 @@ impl Contexts {
             world: world.clone(),
             config: config.clone(),
             defaults: defaults(&config),
+            member_list: member_list.clone(),
+            peer_client: peer_client.clone(),
             router: router.clone(),
             groups: groups.clone(),
             authenticator: authenticator.clone(),

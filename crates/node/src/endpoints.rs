@@ -23,6 +23,7 @@ use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
 use crate::admin::{access_keys, chosen_messages, clock, recovery, reset, scale};
 use crate::api::context::ApiContext;
+use crate::api::forwarding::{self, Forwarding, Unserved};
 use crate::api::handler;
 use crate::contexts::Contexts;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
@@ -65,6 +66,15 @@ impl Endpoints {
             Ok(caller) => caller,
             Err(error) => return forbidden(&error),
         };
+        let (ip, other_services) = (caller.ip().to_canonical(), Forwarding::of(&self.node));
+        if let Some(to) = other_services
+            .as_ref()
+            .filter(|_| forwarding::is_for_other_service(&request))
+        {
+            return Box::pin(to.forward(ip, request.map(Body::new)))
+                .await
+                .map(Either::Right);
+        }
         if is_browser_at_root(&request) {
             return Redirect::to("/console").into_response().map(Either::Right);
         }
@@ -75,7 +85,14 @@ impl Endpoints {
             // Without the HTTP router, since nearly all requests come here.
             let faults = self.node.config.faults.as_ref();
             apply_request_faults(faults).await;
-            let answer = handler::handle(&self.node, caller.ip().to_canonical(), request).await;
+            let mut answer = handler::handle(&self.node, ip, request).await;
+            if let Some(to) = other_services
+                && let Some(Unserved(request)) = answer.extensions_mut().remove()
+            {
+                return Box::pin(to.forward(ip, request.map(Body::from)))
+                    .await
+                    .map(Either::Right);
+            }
             apply_response_faults(faults).await;
             return answer.map(|body| Either::Left(Full::new(body)));
         }

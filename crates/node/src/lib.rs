@@ -76,8 +76,8 @@ pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
 pub use cluster_query::peer::json_request;
 pub use config::{
-    Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, PlainHttp,
-    TopicSignatures,
+    Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, OtherServices,
+    PlainHttp, TopicSignatures,
 };
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};

@@ -87,7 +87,12 @@ fn endpoint(
                     name: name.to_owned(),
                 })
             };
-            let queue = queue_of_arn(wanted).or_else(by_url);
+            // LocalStack ignores the service in an ARN, so many init scripts have this mistake.
+            let misnamed = || {
+                queue_of_arn(&wanted.replacen(":sns:", ":sqs:", 1))
+                    .filter(|_| caller.reads_emulator_urls)
+            };
+            let queue = queue_of_arn(wanted).or_else(by_url).or_else(misnamed);
             let queue = queue.ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
             if queue.is_fifo() && !topic.is_fifo() {
                 return refuse(

@@ -167,7 +167,7 @@ pub(crate) fn unverified<'r>(
 }
 
 /// The service for which a request claims to be signed.
-pub(crate) fn signed_service(request: &Request<Bytes>) -> Option<&str> {
+pub fn signed_service(request: &Request<Bytes>) -> Option<&str> {
     scope_of(request).map(|scope| scope.service)
 }
 

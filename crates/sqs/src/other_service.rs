@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Request, Response, StatusCode};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::json;
 
 use crate::caller::signed_service;
@@ -32,6 +32,32 @@ impl OtherService {
     /// For a request that is no operation of this server: present if its signature or its target names another service.
     pub fn of(request: &Request<Bytes>) -> Option<OtherService> {
         ErrorForm::of(request).map(OtherService)
+    }
+
+    /// Whether the headers of a request prove that it is for another service. Requests for STS and CloudWatch are not,
+    /// since some of their operations are here.
+    pub fn is_certain(head: &Request<Bytes>) -> bool {
+        let query = head.uri().query().unwrap_or_default();
+        let has_action = query.split('&').any(|it| it.starts_with("Action="));
+        match signed_service(head) {
+            Some("sqs" | "sns" | "zonemq" | "sts" | "monitoring") => false,
+            Some(_) => true,
+            None if head.headers().contains_key(TARGET) => ErrorForm::of(head).is_some(),
+            // S3 without a signature, or with an old one.
+            None => match *head.method() {
+                Method::PUT | Method::DELETE => true,
+                Method::GET | Method::HEAD => !has_action && head.uri().path() != "/",
+                Method::POST => {
+                    content_type(head).is_some_and(|it| it.starts_with("multipart/form-data"))
+                }
+                _ => false,
+            },
+        }
+    }
+
+    /// Whether a request has a signature of version 4.
+    pub fn is_signed(head: &Request<Bytes>) -> bool {
+        signed_service(head).is_some()
     }
 
     /// The refusal.

@@ -11,6 +11,9 @@ use super::behaviour::Behaviour;
 pub struct Report {
     /// Whether the node allows chaos. Otherwise, it counts nothing.
     pub is_allowed: bool,
+    /// The requests of SQS and SNS that it has executed.
+    #[serde(default)]
+    pub requests: u64,
     /// The counts of each behaviour that has had a chance.
     pub behaviours: BTreeMap<Behaviour, Counts>,
     /// At most one for each kind and certainty.
@@ -57,7 +60,8 @@ pub struct Finding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FindingKind {
-    /// A batch with both copies of a duplicate was rejected with `BatchEntryIdsNotDistinct`.
+    /// A batch with both copies of a duplicate was rejected with `BatchEntryIdsNotDistinct`, and neither receipt
+    /// handle was used again. It is no proof if a later delivery was handled.
     BatchIdsNotDistinct,
     /// A request was not repeated after a server error.
     RequestNotRepeated,
@@ -73,6 +77,7 @@ impl Report {
 
     /// Adds the report of another node.
     pub fn merge(&mut self, other: Report) {
+        self.requests += other.requests;
         for (behaviour, counts) in other.behaviours {
             let own = self.behaviours.entry(behaviour).or_default();
             own.chances += counts.chances;

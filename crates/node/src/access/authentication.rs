@@ -406,6 +406,8 @@ pub(crate) fn check_signature(
     // The service that will decode the request.
     let service = if CallerIdentity::is_asked(request) {
         "sts"
+    } else if zonemq_cloudwatch::is_asked(request) {
+        zonemq_cloudwatch::SERVICE
     } else if is_for_topics(request) {
         "sns"
     } else {

@@ -13,7 +13,7 @@ use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
 
 use crate::fault_injection::chaos::Chaos;
-use crate::fault_injection::chaos::ledger::{Request, Target, fingerprint};
+use crate::fault_injection::chaos::ledger::{Ledger, Request, Target, fingerprint};
 use crate::routing::router::{Router, Unavailable};
 
 /// Marks the receive count in the receipt handle of a copy, so that both copies have their own handles.
@@ -72,8 +72,11 @@ fn deleted_by(command: &Command) -> Option<Target> {
 }
 
 /// The handle of a copy works like that of the original, also after the fault has ended.
-fn unmark_copies(command: &mut Command) {
-    let unmark = |handle: &mut ReceiptHandle| handle.receive_count &= !COPY;
+fn unmark_copies(command: &mut Command, ledger: &mut Ledger) {
+    let unmark = |handle: &mut ReceiptHandle| {
+        handle.receive_count &= !COPY;
+        ledger.used(handle);
+    };
     match command {
         Command::DeleteMessages { handles, .. } => handles.iter_mut().for_each(unmark),
         Command::ChangeMessageVisibilities { changes, .. } => changes
@@ -120,6 +123,7 @@ impl Chaos {
         command: &mut Command,
         by: Option<&Requester>,
     ) -> Option<Executed> {
+        self.locked().ledger.count_request();
         let Some(request) = request_of(command, operation) else {
             let executed = router.execute_borrowed(command, by).await;
             if let (Ok(Ok(_)), Some(deleted)) = (&executed, deleted_by(command)) {
@@ -127,9 +131,9 @@ impl Chaos {
             }
             return Some(executed);
         };
-        unmark_copies(command);
         let (behaviour, last_has_failed) = {
             let mut state = self.locked();
+            unmark_copies(command, &mut state.ledger);
             let behaviour = state.behaviour_of(&request.target.name);
             state.ledger.counts(Behaviour::ServerError).chances += 1;
             let last_has_failed = state.ledger.observe(&request);
@@ -212,7 +216,7 @@ impl Call<'_> {
     /// Fails the last entry, so that a client that sends it again keeps the order of a FIFO queue.
     async fn batch(&self, command: &Command) -> Executed {
         if !self.chance(self.request.failing_entries())
-            || !self.chaos.locked().ledger.may_fail_entry(&self.request)
+            || !self.chaos.locked().ledger.fail_last_entry(&self.request)
         {
             return self.execute(command).await;
         }
@@ -237,14 +241,19 @@ impl Call<'_> {
             }
             rest => rest,
         };
-        Ok(self.execute(&rest).await?.map(|outcome| {
+        let executed = self.execute(&rest).await;
+        let is_told = matches!(executed, Ok(Ok(_)));
+        self.chaos
+            .locked()
+            .ledger
+            .settle_failed_entry(&self.request, is_told);
+        Ok(executed?.map(|outcome| {
             let mut entries = if let Outcome::Sent(entries) = outcome {
                 entries
             } else {
                 Vec::new()
             };
             entries.push(Err(CommandError::RequestAbandoned));
-            self.chaos.locked().ledger.failed_last_entry(&self.request);
             Outcome::Sent(entries)
         }))
     }
@@ -292,14 +301,20 @@ impl Call<'_> {
                 );
             }
         }
-        for delivered in &messages {
-            self.chaos.locked().ledger.delivered(&delivered.message);
+        let is_full = messages.len() == usize::from(max_messages);
+        let has_chance = first.is_some() && max_messages > 1;
+        let duplicates = has_chance && self.chance(Behaviour::Duplicate);
+        let has_room = !is_full
+            || (duplicates
+                && self
+                    .make_room(queue, &mut messages, visibility_timeout)
+                    .await);
+        for delivered in &mut messages {
+            let ledger = &mut self.chaos.locked().ledger;
+            ledger.hide_own_receive(&mut delivered.message);
+            ledger.delivered(&delivered.message);
         }
-        // Making room would break tests of the size of a batch.
-        if let Some(mut copy) = first
-            && messages.len() < usize::from(max_messages)
-            && self.chance(Behaviour::Duplicate)
-        {
+        if let Some(mut copy) = first.filter(|_| duplicates && has_room) {
             let original = copy.message.receipt_handle;
             copy.message.receipt_handle.receive_count |= COPY;
             let example = self.request.example(Some(copy.message.id));
@@ -312,6 +327,49 @@ impl Call<'_> {
         Ok(Ok(outcome_of(messages)))
     }
 
+    /// The queue, if chaos can take a message out of a response and release it. That uses up a receive, and the message
+    /// must still get a delivery and a retry.
+    async fn can_hold(
+        &self,
+        queue: &QueueKey,
+        visibility_timeout: Option<Seconds>,
+    ) -> Option<Box<QueueDescription>> {
+        let now = self.describe(queue).await?;
+        let is_hidden =
+            visibility_timeout.unwrap_or(now.attributes.visibility_timeout) > Seconds(0);
+        (allows_deliveries(&now, 3) && is_hidden).then_some(now)
+    }
+
+    /// If this fails, the message returns after its visibility timeout. The receive is hidden from the client, unless a
+    /// redrive policy counts it: then the client must see when its last attempt has come.
+    async fn hold(&self, queue: &QueueKey, handle: ReceiptHandle, is_counted: bool) {
+        if !is_counted {
+            self.chaos.locked().ledger.hold(&handle);
+        }
+        let _ = self.release(queue, vec![handle]).await;
+    }
+
+    /// Leaves the last message of a full response for a later one. Returns whether it has.
+    async fn make_room(
+        &self,
+        queue: &QueueKey,
+        messages: &mut Vec<Notified>,
+        visibility_timeout: Option<Seconds>,
+    ) -> bool {
+        // The first of the new messages is the one that is copied.
+        let are_new = messages.iter().all(|it| it.message.receive_count == 1);
+        let is_allowed = are_new
+            && self
+                .can_hold(queue, visibility_timeout)
+                .await
+                .is_some_and(|now| now.attributes.redrive_policy.is_none())
+            && self.chaos.locked().ledger.makes_room(&self.request);
+        if let Some(last) = messages.pop_if(|_| is_allowed) {
+            self.hold(queue, last.message.receipt_handle, false).await;
+        }
+        is_allowed
+    }
+
     /// Receives another message to deliver in the place of this one, which is released then.
     async fn overtaker(
         &self,
@@ -319,13 +377,7 @@ impl Call<'_> {
         held: &Notified,
         visibility_timeout: Option<Seconds>,
     ) -> Option<Notified> {
-        let now = self.describe(queue).await?;
-        // The held message uses up a receive, and must still get a delivery and a retry.
-        if !allows_deliveries(&now, 3)
-            || visibility_timeout.unwrap_or(now.attributes.visibility_timeout) == Seconds(0)
-        {
-            return None;
-        }
+        let now = self.can_hold(queue, visibility_timeout).await?;
         if now.visible == 0 {
             tokio::time::sleep(OVERTAKING).await;
         }
@@ -338,8 +390,9 @@ impl Call<'_> {
         };
         let other = messages_of(self.execute(&receive).await.ok()?.ok()?).pop()?;
         if other.message.id != held.message.id {
-            // If this fails, the message returns after its visibility timeout.
-            let _ = self.release(queue, vec![held.message.receipt_handle]).await;
+            let is_counted = now.attributes.redrive_policy.is_some();
+            self.hold(queue, held.message.receipt_handle, is_counted)
+                .await;
         }
         Some(other)
     }

@@ -8,10 +8,12 @@ use zonemq_sqs::{Defaults, SharedMd5};
 use zonemq_world::AnyWorld;
 
 use crate::access::authentication::Authenticator;
+use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
 use crate::disk_space::monitor::DiskMonitor;
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
+use crate::member_list::MemberList;
 use crate::metrics::registry::Metrics;
 use crate::readiness::Readiness;
 use crate::routing::groups::Groups;
@@ -25,6 +27,8 @@ pub(crate) struct ApiContext {
     pub(crate) defaults: Defaults,
     pub(crate) router: Router,
     pub(crate) groups: Arc<Groups>,
+    pub(crate) member_list: MemberList,
+    pub(crate) peer_client: PeerClient,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) origin_check: Arc<OriginCheck>,
     pub(crate) readiness: Readiness,

@@ -15,7 +15,9 @@ use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
 use super::execution;
+use super::forwarding::Unserved;
 use super::queue_lookup::{self, KeptRequest};
+use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::http::cors::{allow_origin, preflight};
@@ -69,9 +71,14 @@ pub(crate) async fn handle(
             let operation = call.operation();
             (operation, answer(node, caller, decoded, &request_id).await)
         }
-        Err(failure) => {
+        Err((failure, unserved)) => {
             let operation = failure.operation().unwrap_or(UNKNOWN);
-            (operation, failure.into_response(&request_id))
+            let mut response = failure.into_response(&request_id);
+            if let Some(unserved) = unserved {
+                response.extensions_mut().insert(*unserved);
+                return response;
+            }
+            (operation, response)
         }
     };
     let took = node.world.clock().elapsed().saturating_sub(started);
@@ -101,15 +108,22 @@ async fn read(
     node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
-) -> Result<Decoded, Failure> {
+) -> Result<Decoded, (Failure, Option<Box<Unserved>>)> {
     let (head, body) = request.into_parts();
     let mut request = Request::from_parts(head, Bytes::new());
     let identity = identify(node, caller, &mut request, body).await;
+    // A rejected request may not have been read.
+    let may_forward = identity.is_ok() && node.config.other_services.is_some();
     let decoded = identity.and_then(|identity| {
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
     });
-    let (call, identity) = decoded.map_err(|failure| failure.or_other_service(&request))?;
+    let (call, identity) = decoded.map_err(|failure| {
+        let failure = failure.or_other_service(&request);
+        let unserved = (may_forward && failure.is_unserved(&request))
+            .then(|| Box::new(Unserved(request.clone())));
+        (failure, unserved)
+    })?;
     if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call) {
         chaos.decoded(call, &request);
     }
@@ -176,6 +190,9 @@ async fn answer(
         && let Err(why) = Box::pin(node.readiness.until_file_applied()).await
     {
         return call.unavailable(why, request_id);
+    }
+    if let Call::Metrics(call) = call {
+        return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
     if let Some(kept) = kept {
         let answering = queue_lookup::answer(node, caller, call, by, &kept, request_id);

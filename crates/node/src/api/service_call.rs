@@ -1,4 +1,4 @@
-//! SQS, SNS and one operation of STS share one port. This module hides which of them a request is for.
+//! SQS, SNS, the metrics of CloudWatch and one operation of STS share one port. This module hides which of them a request is for.
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
@@ -21,6 +21,7 @@ pub(crate) enum Call {
     Topics(Box<zonemq_sns::Call>),
     /// `GetCallerIdentity`, with its answer.
     Identity(Box<CallerIdentity>),
+    Metrics(Box<zonemq_cloudwatch::Call>),
 }
 
 /// A rejected request to one of the services.
@@ -29,6 +30,7 @@ pub(crate) enum Failure {
     Topics(zonemq_sns::Failure),
     /// The request is for a service that is not here.
     OtherService(zonemq_sqs::OtherService),
+    Metrics(zonemq_cloudwatch::Failure),
 }
 
 /// Decodes a request for the service that it addresses.
@@ -44,6 +46,11 @@ pub(crate) fn decode(
             let denial = Denial::IncompleteSignature;
             Failure::denied(request, Denied { denial, why })
         })
+    } else if zonemq_cloudwatch::is_asked(request) {
+        let call = zonemq_cloudwatch::decode(request, defaults, identity);
+        call.map(Box::new)
+            .map(Call::Metrics)
+            .map_err(Failure::Metrics)
     } else if zonemq_sns::is_asked(request) {
         let call = zonemq_sns::decode(request, defaults, identity);
         call.map(Box::new)
@@ -155,6 +162,7 @@ impl Call {
             Call::Queues(call) => call.operation().as_str(),
             Call::Topics(call) => call.operation().as_str(),
             Call::Identity(_) => CallerIdentity::OPERATION,
+            Call::Metrics(call) => call.operation(),
         }
     }
 
@@ -162,7 +170,7 @@ impl Call {
     pub(crate) fn command(&self) -> Option<&Command> {
         match self {
             Call::Queues(call) => call.command(),
-            Call::Topics(_) | Call::Identity(_) => None,
+            Call::Topics(_) | Call::Identity(_) | Call::Metrics(_) => None,
         }
     }
 
@@ -170,7 +178,7 @@ impl Call {
         match self {
             Call::Queues(call) => call.take_command(),
             Call::Topics(call) => call.take_command(),
-            Call::Identity(_) => None,
+            Call::Identity(_) | Call::Metrics(_) => None,
         }
     }
 
@@ -178,7 +186,7 @@ impl Call {
         match self {
             Call::Queues(call) => call.take_requester(),
             Call::Topics(call) => call.take_requester(),
-            Call::Identity(_) => None,
+            Call::Identity(_) | Call::Metrics(_) => None,
         }
     }
 
@@ -196,6 +204,7 @@ impl Call {
             (Call::Topics(call), Some(reply)) => call.answer(reply, request_id),
             (Call::Topics(call), None) => call.unavailable("nothing was asked", request_id),
             (Call::Identity(caller), _) => caller.into_response(request_id),
+            (Call::Metrics(call), _) => call.unavailable("nothing was asked", request_id),
         }
     }
 
@@ -204,6 +213,7 @@ impl Call {
             Call::Queues(call) => call.unavailable(reason, request_id),
             Call::Topics(call) => call.unavailable(reason, request_id),
             Call::Identity(caller) => caller.into_response(request_id),
+            Call::Metrics(call) => call.unavailable(reason, request_id),
         }
     }
 }
@@ -211,7 +221,9 @@ impl Call {
 impl Failure {
     /// Rejects a request to either service.
     pub(crate) fn denied(request: &Request<Bytes>, Denied { denial, why }: Denied) -> Failure {
-        if zonemq_sns::is_asked(request) {
+        if zonemq_cloudwatch::is_asked(request) {
+            Failure::Metrics(zonemq_cloudwatch::Failure::denied(request, denial, &why))
+        } else if zonemq_sns::is_asked(request) {
             Failure::Topics(zonemq_sns::Failure::denied(denial, &why))
         } else {
             Failure::Queues(zonemq_sqs::Failure::denied(request, denial, &why))
@@ -220,7 +232,10 @@ impl Failure {
 
     /// Replaces the failure of a request for another service, whose SDK could not read it.
     pub(crate) fn or_other_service(self, request: &Request<Bytes>) -> Failure {
-        if self.operation().is_some() || CallerIdentity::is_asked(request) {
+        if self.operation().is_some()
+            || matches!(self, Failure::Metrics(_))
+            || CallerIdentity::is_asked(request)
+        {
             return self;
         }
         zonemq_sqs::OtherService::of(request).map_or(self, Failure::OtherService)
@@ -231,7 +246,22 @@ impl Failure {
         match self {
             Failure::Queues(failure) => failure.operation.map(zonemq_sqs::OperationName::as_str),
             Failure::Topics(failure) => failure.operation.map(zonemq_sns::Operation::as_str),
-            Failure::OtherService(_) => None,
+            Failure::OtherService(_) | Failure::Metrics(_) => None,
+        }
+    }
+
+    /// Whether another emulator may have what the request asks for.
+    pub(crate) fn is_unserved(&self, request: &Request<Bytes>) -> bool {
+        match self {
+            Failure::OtherService(_) => true,
+            Failure::Metrics(failure) => failure.is_unsupported(),
+            // Nothing says that such a request was meant for SQS.
+            Failure::Queues(failure) => {
+                failure.operation.is_none()
+                    && !zonemq_sqs::OtherService::is_signed(request)
+                    && !request.headers().contains_key("x-amz-target")
+            }
+            Failure::Topics(_) => false,
         }
     }
 
@@ -240,6 +270,7 @@ impl Failure {
             Failure::Queues(failure) => failure.into_response(request_id),
             Failure::Topics(failure) => failure.into_response(request_id),
             Failure::OtherService(refusal) => refusal.into_response(request_id),
+            Failure::Metrics(failure) => failure.into_response(request_id),
         }
     }
 }

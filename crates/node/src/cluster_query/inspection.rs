@@ -48,6 +48,8 @@ pub(crate) enum Inspection {
         group: u32,
         entries: u64,
     },
+    /// The history of a queue in each group, in periods of this many seconds.
+    QueuePeriods(QueueKey, u64),
 }
 
 impl Inspection {
@@ -57,9 +59,10 @@ impl Inspection {
         without_queues: true,
     };
 
-    /// The HTTP path with the same response.
-    pub(crate) fn path(&self) -> String {
-        match self {
+    /// The HTTP path with the same response, if there is one.
+    pub(crate) fn path(&self) -> Option<String> {
+        Some(match self {
+            Inspection::QueuePeriods(..) => return None,
             Inspection::Overview {
                 entries,
                 without_queues: true,
@@ -92,7 +95,7 @@ impl Inspection {
                     .map(|(name, value)| (*name, value.as_str()));
                 path_of(queue, "/history", &numbers)
             }
-        }
+        })
     }
 }
 
@@ -145,7 +148,7 @@ mod tests {
                 serde_json::from_str::<Inspection>(json).unwrap(),
                 inspection
             );
-            assert_eq!(inspection.path(), path);
+            assert_eq!(inspection.path().as_deref(), Some(path));
         }
     }
 }

@@ -67,11 +67,11 @@ impl PeerClient {
             .peers
             .inspect(member.id, GroupId::CLUSTER, question.into());
         let at_its_address = async {
-            if !member.api.is_loopback() {
+            let Some(path) = query.path().filter(|_| member.api.is_loopback()) else {
                 return Err("its link does not respond".to_owned());
-            }
+            };
             sleep(HEDGE_DELAY).await;
-            let request = json_request(&member.api, Method::GET, &query.path(), Bytes::new())?;
+            let request = json_request(&member.api, Method::GET, &path, Bytes::new())?;
             match self.send_as_operator(&member.api, request).await? {
                 (StatusCode::OK, answer) => Ok(answer),
                 (status, _) => Err(format!("it answers {status}")),

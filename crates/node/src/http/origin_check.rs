@@ -64,6 +64,15 @@ impl OriginCheck {
         }
     }
 
+    /// For a router at this address, which has no operator.
+    pub(crate) fn of_router(address: IpAddr, host_names: Vec<String>) -> OriginCheck {
+        OriginCheck {
+            host_names,
+            is_loopback_only: address.is_loopback(),
+            admin_from: Vec::new(),
+        }
+    }
+
     /// Whether the request comes from a network with operator access, and uses a host name that cannot belong to
     /// another site.
     pub(crate) fn allows_operator(&self, caller: IpAddr, uri: &Uri, headers: &HeaderMap) -> bool {

@@ -61,6 +61,9 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
         Inspection::Queue(queue) => {
             serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok()
         }
+        Inspection::QueuePeriods(queue, seconds) => {
+            serde_json::to_string(&node.groups.periods_of(queue, *seconds)).ok()
+        }
         Inspection::QueueHistory(queue, window) => {
             serde_json::to_string(&curves_here(node, queue, *window)?).ok()
         }

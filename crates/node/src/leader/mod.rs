@@ -15,6 +15,7 @@ pub(crate) mod protocol;
 pub(crate) mod queue_group;
 pub(crate) mod queue_history;
 pub(crate) mod queue_readings;
+pub(crate) mod queue_samples;
 mod receives;
 pub(crate) mod request_ids;
 pub(crate) mod send_load;

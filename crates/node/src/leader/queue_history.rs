@@ -14,12 +14,13 @@ use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::time::Millis;
 
 use super::message_counts::Counts;
+use super::queue_samples::{Period, Standing};
 
 /// The time between two records.
 pub(crate) const STEP: Duration = Duration::from_secs(5);
 /// An hour.
 const MAX_STEPS: usize = 720;
-/// Each takes 20 bytes: 10 MB.
+/// Each takes 32 bytes: 16 MB.
 const MAX_POINTS: usize = 500_000;
 /// Steps over which rates are measured.
 const RATE_STEPS: usize = 2;
@@ -46,7 +47,9 @@ struct History {
     steps: VecDeque<Step>,
     points: usize,
     /// What queues held before the first step, if anything, by their number.
-    before: BTreeMap<u32, u32>,
+    before: BTreeMap<u32, Holds>,
+    /// Whether steps were dropped, so that the first period is incomplete.
+    is_cut: bool,
     /// Since when this node has been the leader.
     leads_since: Option<Millis>,
 }
@@ -55,13 +58,47 @@ struct History {
 #[derive(Clone, Copy, Debug)]
 struct Known {
     number: u32,
-    visible: u32,
+    /// The time of its first reading.
+    since: Millis,
+    holds: Holds,
     moved: Counts,
+}
+
+/// The messages in a queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Holds {
+    visible: u32,
+    in_flight: u32,
+    delayed: u32,
+    /// When the oldest one was sent, in seconds of the queue time; 0 if there is none.
+    oldest_sent_at: u32,
+}
+
+impl Holds {
+    fn of(holds: &QueueStatistics) -> Holds {
+        Holds {
+            visible: small(holds.visible),
+            in_flight: small(holds.in_flight),
+            delayed: small(holds.delayed),
+            oldest_sent_at: holds.oldest_sent_at.map_or(0, |at| small(at.0 / 1000)),
+        }
+    }
+}
+
+/// When a record is made.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Moment {
+    pub(crate) at: Millis,
+    /// Tests can have advanced it.
+    pub(crate) queue_time: Millis,
+    pub(crate) standing: Standing,
 }
 
 #[derive(Debug)]
 struct Step {
     at: Millis,
+    queue_time: Millis,
+    standing: Standing,
     /// Queues that have changed, ordered by their number.
     changed: Box<[Point]>,
 }
@@ -69,7 +106,7 @@ struct Step {
 #[derive(Clone, Copy, Debug)]
 struct Point {
     number: u32,
-    visible: u32,
+    holds: Holds,
     sent: u32,
     received: u32,
     deleted: u32,
@@ -108,8 +145,8 @@ pub(crate) struct Rates {
 }
 
 impl QueueHistory {
-    pub(crate) fn record(&self, at: Millis, queues: &[QueueReading]) {
-        self.0.lock().record(at, queues, MAX_POINTS);
+    pub(crate) fn record(&self, moment: Moment, queues: &[QueueReading]) {
+        self.0.lock().record(moment, queues, MAX_POINTS);
     }
 
     /// Notes whether this node leads.
@@ -142,6 +179,11 @@ impl QueueHistory {
         self.0.lock().curves(queue, window)
     }
 
+    /// The history of a queue in periods of this many seconds, by their start.
+    pub(crate) fn periods(&self, queue: &QueueKey, seconds: u64) -> BTreeMap<u64, Period> {
+        self.0.lock().periods(queue, seconds.max(STEP.as_secs()))
+    }
+
     /// The current rates of a queue while this node leads.
     pub(crate) fn rates(&self, queue: &QueueKey) -> Rates {
         self.0.lock().rates(queue)
@@ -158,34 +200,44 @@ fn small(count: u64) -> u32 {
 }
 
 impl History {
-    fn record(&mut self, at: Millis, queues: &[QueueReading], max_points: usize) {
+    fn record(
+        &mut self,
+        Moment {
+            at,
+            queue_time,
+            standing,
+        }: Moment,
+        queues: &[QueueReading],
+        max_points: usize,
+    ) {
         let mut changed = Vec::new();
         for reading in queues {
-            let (visible, moved) = (small(reading.holds.visible), reading.moved);
+            let (holds, moved) = (Holds::of(&reading.holds), reading.moved);
             let known = if let Some(known) = self.queues.get_mut(&reading.key) {
                 known
             } else {
                 let known = Known {
                     number: self.next_number,
-                    visible: 0,
+                    since: at,
+                    holds: Holds::default(),
                     moved: Counts::default(),
                 };
                 self.next_number += 1;
                 self.queues.entry(reading.key.clone()).or_insert(known)
             };
-            if (known.visible, known.moved) == (visible, moved) {
+            if (known.holds, known.moved) == (holds, moved) {
                 continue;
             }
             // A queue that was deleted and created again counts anew.
             let since = |now: u64, before: u64| small(now.checked_sub(before).unwrap_or(now));
             changed.push(Point {
                 number: known.number,
-                visible,
+                holds,
                 sent: since(moved.sent, known.moved.sent),
                 received: since(moved.received, known.moved.received),
                 deleted: since(moved.deleted, known.moved.deleted),
             });
-            (known.visible, known.moved) = (visible, moved);
+            (known.holds, known.moved) = (holds, moved);
         }
         if self.queues.len() > queues.len() {
             let is_there = |key: &QueueKey| queues.binary_search_by(|it| it.key.cmp(key)).is_ok();
@@ -194,7 +246,12 @@ impl History {
         changed.sort_unstable_by_key(|point| point.number);
         self.points += changed.len();
         let changed = changed.into();
-        self.steps.push_back(Step { at, changed });
+        self.steps.push_back(Step {
+            at,
+            queue_time,
+            standing,
+            changed,
+        });
         while self.steps.len() > MAX_STEPS || (self.points > max_points && self.steps.len() > 1) {
             self.drop_first();
         }
@@ -205,11 +262,12 @@ impl History {
             return;
         };
         self.points -= step.changed.len();
+        self.is_cut = true;
         for point in step.changed {
-            if point.visible == 0 {
+            if point.holds == Holds::default() {
                 self.before.remove(&point.number);
             } else {
-                self.before.insert(point.number, point.visible);
+                self.before.insert(point.number, point.holds);
             }
         }
         if self.before.len() > self.queues.len() {
@@ -229,10 +287,10 @@ impl History {
         let Some(known) = self.queues.get(queue) else {
             return curves;
         };
-        let mut visible = self.before.get(&known.number).copied().unwrap_or(0);
+        let mut visible = self.before.get(&known.number).map_or(0, |it| it.visible);
         for step in &self.steps {
             let point = step.point(known.number);
-            visible = point.map_or(visible, |point| point.visible);
+            visible = point.map_or(visible, |point| point.holds.visible);
             // A step tells of the time before it.
             let since = step.at.0.checked_sub(window.from_millis + 1);
             let index = since.map(|since| since / window.interval_millis.max(1));
@@ -248,6 +306,55 @@ impl History {
             }
         }
         curves
+    }
+
+    fn periods(&self, queue: &QueueKey, seconds: u64) -> BTreeMap<u64, Period> {
+        let known = self.queues.get(queue);
+        let mut holds = known
+            .and_then(|it| self.before.get(&it.number))
+            .copied()
+            .unwrap_or_default();
+        let mut periods = BTreeMap::new();
+        for step in &self.steps {
+            // A step tells of the time before it.
+            let start = step.at.0.saturating_sub(1) / 1000 / seconds * seconds;
+            let first_term = step.standing.first_term;
+            let period: &mut Period = periods.entry(start).or_insert_with(|| Period {
+                standing: Standing {
+                    first_term,
+                    ..Standing::default()
+                },
+                ..Period::default()
+            });
+            let led_terms = &period.standing.led_terms | &step.standing.led_terms;
+            period.standing = Standing {
+                first_term: period.standing.first_term,
+                led_terms,
+                ..step.standing.clone()
+            };
+            period.until = step.at.0;
+            if let Some(point) = known.and_then(|it| step.point(it.number)) {
+                holds = point.holds;
+                period.moved.add(Counts {
+                    sent: point.sent.into(),
+                    received: point.received.into(),
+                    deleted: point.deleted.into(),
+                });
+            }
+            let sent_at = Some(u64::from(holds.oldest_sent_at)).filter(|at| *at > 0);
+            let age = sent_at.map_or(0, |at| (step.queue_time.0 / 1000).saturating_sub(at));
+            let values = [
+                holds.visible.into(),
+                holds.in_flight.into(),
+                holds.delayed.into(),
+                age,
+            ];
+            period.holds = known.filter(|it| it.since <= step.at).map(|_| values);
+        }
+        if self.is_cut {
+            periods.pop_first();
+        }
+        periods
     }
 
     fn rates(&self, queue: &QueueKey) -> Rates {
@@ -290,107 +397,4 @@ impl Curves {
 }
 
 #[cfg(test)]
-mod tests {
-    use zonemq_queue::testing::queue_key;
-
-    use super::*;
-
-    fn reading(name: &str, visible: u64, sent: u64) -> QueueReading {
-        QueueReading {
-            key: queue_key(name),
-            holds: QueueStatistics {
-                visible,
-                ..QueueStatistics::default()
-            },
-            oldest_age_millis: None,
-            moved: Counts {
-                sent,
-                ..Counts::default()
-            },
-        }
-    }
-
-    fn step(number: u64) -> Millis {
-        Millis(number * step_millis())
-    }
-
-    fn history(readings: &[&[QueueReading]], max_points: usize) -> History {
-        let mut history = History::default();
-        for (number, queues) in (1..).zip(readings) {
-            history.record(step(number), queues, max_points);
-        }
-        history
-    }
-
-    #[test]
-    fn queue_history_shows_depth_and_throughput() {
-        let history = history(
-            &[
-                &[reading("a", 0, 0), reading("b", 5, 5)],
-                &[reading("a", 2, 2), reading("b", 5, 5)],
-                &[reading("a", 2, 2), reading("b", 5, 5)],
-                &[reading("a", 1, 12), reading("b", 5, 5)],
-            ],
-            MAX_POINTS,
-        );
-        let window = Window {
-            from_millis: 0,
-            interval_millis: 2 * step_millis(),
-            intervals: 3,
-        };
-        let curves = history.curves(&queue_key("a"), window);
-        assert_eq!(curves.visible, [Some(2), Some(1), None]);
-        assert_eq!(curves.sent, [2, 10, 0]);
-        assert_eq!(
-            history.curves(&queue_key("b"), window).visible,
-            [Some(5), Some(5), None]
-        );
-        assert_eq!(history.points, 3, "idle queues take no memory");
-        assert!((history.rates(&queue_key("a")).sent - 1.0).abs() < 1e-9);
-    }
-
-    #[test]
-    fn idle_queue_keeps_its_history_when_old_samples_are_evicted() {
-        let busy = |number| [reading("busy", number, number), reading("old", 7, 7)];
-        let readings: Vec<_> = (1..=9).map(busy).collect();
-        let readings: Vec<&[QueueReading]> = readings.iter().map(<[_; 2]>::as_slice).collect();
-        let history = history(&readings, 3);
-        assert_eq!(history.steps.len(), 3);
-        let window = Window {
-            from_millis: 6 * step_millis(),
-            interval_millis: step_millis(),
-            intervals: 3,
-        };
-        assert_eq!(
-            history.curves(&queue_key("old"), window).visible,
-            [Some(7); 3]
-        );
-    }
-
-    #[test]
-    fn recreated_queue_starts_with_an_empty_history() {
-        let history = history(
-            &[&[reading("a", 9, 9)], &[], &[reading("a", 1, 1)]],
-            MAX_POINTS,
-        );
-        let window = Window {
-            from_millis: 0,
-            interval_millis: step_millis(),
-            intervals: 3,
-        };
-        let curves = history.curves(&queue_key("a"), window);
-        assert_eq!(curves.visible, [Some(0), Some(0), Some(1)]);
-        assert_eq!(curves.sent, [0, 0, 1]);
-    }
-
-    #[test]
-    fn default_time_window_covers_the_recorded_history() {
-        let queue_history = QueueHistory::default();
-        queue_history.record(step(100), &[]);
-        let window = queue_history.window(Millis(step(103).0 + 7), 4);
-        assert_eq!(window.interval_millis, step_millis());
-        assert_eq!(window.from_millis, step(100).0);
-        let later = queue_history.window(step(10_000), 60);
-        assert_eq!(later.interval_millis, 60_000);
-    }
-}
+mod tests;

@@ -1,5 +1,7 @@
 //! Reads the state of all queues, and records it every few seconds.
 
+use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +12,8 @@ use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Millis;
 
 use super::partition_readings::{GroupReadings, KnownPartition, PartitionReading};
-use super::queue_history::{QueueReading, STEP};
+use super::queue_history::{Moment, QueueReading, STEP};
+use super::queue_samples::Standing;
 use super::service::LeaderService;
 
 /// Queues that are read at once, which takes about a hundred microseconds: no entry is applied meanwhile.
@@ -83,15 +86,51 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
 /// Records the state of all queues until it is dropped. All nodes do so at the same times, so that the messages that
 /// passed through each of them can be added up.
 pub(crate) async fn keep_history(me: u64, leader: Arc<LeaderService>) {
-    let leadership = leader.group.leadership();
+    let mut leadership = leader.group.leadership();
     let step = STEP.as_millis().try_into().unwrap_or(u64::MAX);
+    // A group that is this new has not counted anything yet.
+    let mut first_term = (leader.group.status().last_log_index == 0).then_some(0);
+    let mut at = Millis(0);
     loop {
         let now = leader.group.time().now().0;
-        sleep(Duration::from_millis(step - now % step)).await;
-        let at = Millis(leader.group.time().now().0 / step * step);
-        let leads = leadership.borrow().leader == Some(me);
+        // A timer may fire a moment before the clock of the group says so.
+        let due = ((now / step + 1) * step)
+            .max(at.0 + step)
+            .min(now + 2 * step);
+        let (mut timer, mut led_terms) = (
+            pin!(sleep(Duration::from_millis(due - now))),
+            BTreeSet::new(),
+        );
+        let (term, leads) = loop {
+            let now = *leadership.borrow_and_update();
+            let leads = now.leader == Some(me);
+            led_terms.extend(leads.then_some(now.term));
+            tokio::select! {
+                biased;
+                Ok(()) = leadership.changed() => {}
+                () = &mut timer => break (now.term, leads),
+            }
+        };
+        let stamp = leader.group.time().now();
+        at = Millis((stamp.0 + step / 10) / step * step);
+        let status = leader.group.status();
+        let standing = Standing {
+            first_term: first_term.replace(term),
+            last_term: term,
+            led_terms,
+            has_leader: status.has_working_leader(),
+            applied: status.applied_index,
+        };
+        let queue_time = leader.group.read(|state| state.queue_time(stamp));
         leader.queue_history.note_leadership(leads, at);
-        leader.queue_history.record(at, &read_queues(&leader));
+        leader.queue_history.record(
+            Moment {
+                at,
+                queue_time,
+                standing,
+            },
+            &read_queues(&leader),
+        );
     }
 }
 

@@ -27,13 +27,16 @@ use super::traffic::{Pending, Traffic};
 use super::upstream::Upstream;
 use crate::access::authentication::Denied;
 use crate::access::path_permissions::is_own_path;
+use crate::api::forwarding::{Forwarding, is_for_other_service};
 use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
+use crate::config::{OtherServices, PlainHttp};
 use crate::errors::StartError;
 use crate::file_descriptors::FileDescriptors;
 use crate::http::client::Connection;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
+use crate::http::origin_check::OriginCheck;
 use crate::http::refusal::Refusal;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
@@ -55,6 +58,9 @@ pub struct RouterConfig {
     pub open_files: usize,
     /// Gets all requests of SQS and SNS. They wait while it is full.
     pub traffic: Option<mpsc::Sender<Traffic>>,
+    /// The other emulator of a cluster for tests, and the host names of its nodes. Requests for it skip the nodes, and
+    /// so their faults and limits.
+    pub other_services: Option<(OtherServices, Vec<String>)>,
 }
 
 /// A running router. It accepts no more connections once it is dropped.
@@ -106,6 +112,9 @@ impl RegionalRouter {
             choice,
             request_bodies: RequestBodies::default(),
             traffic: config.traffic,
+            other_services: config
+                .other_services
+                .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
         });
         let answer = move |caller, request| forwarder.clone().answer(caller, request);
         let limit = ConnectionLimit::new(FileDescriptors::clients_of_router(config.open_files));
@@ -139,6 +148,7 @@ struct Forwarder {
     choice: watch::Receiver<Choice>,
     request_bodies: RequestBodies,
     traffic: Option<mpsc::Sender<Traffic>>,
+    other_services: Option<(OtherServices, OriginCheck)>,
 }
 
 /// The body of a node's response.
@@ -155,6 +165,20 @@ impl Forwarder {
         caller: SocketAddr,
         request: Request<Incoming>,
     ) -> Response<Body> {
+        if let Some((to, origin_check)) = &self.other_services
+            && is_for_other_service(&request)
+        {
+            let forwarding = Forwarding {
+                to,
+                world: &self.world,
+                origin_check,
+                plain_http: PlainHttp::Taken,
+            };
+            return Box::pin(
+                forwarding.forward(caller.ip().to_canonical(), request.map(Body::new)),
+            )
+            .await;
+        }
         let (head, body) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
         match self.request_bodies.read(body).await {

@@ -17,6 +17,7 @@ use zonemq_raft::{Group, GroupId, Leadership};
 use super::lines::Lines;
 use super::route::Route;
 use super::ways::Ways;
+use crate::leader::queue_samples::ReplicaPeriods;
 use crate::leader::service::LeaderService;
 
 #[derive(Debug)]
@@ -163,6 +164,19 @@ impl Groups {
     pub(crate) fn spread_queues(&self) -> usize {
         let counts = self.replicas().map(|it| it.group.read(State::spread_count));
         counts.max().unwrap_or(0)
+    }
+
+    /// What the replicas on this node have recorded of a queue, in periods of this many seconds.
+    pub(crate) fn periods_of(&self, queue: &QueueKey, seconds: u64) -> Vec<ReplicaPeriods> {
+        let replicas = self
+            .routes_to_partitions(queue)
+            .into_iter()
+            .filter_map(Route::replica);
+        let periods = replicas.map(|it| ReplicaPeriods {
+            group: it.group.id().0,
+            periods: it.queue_history.periods(queue, seconds),
+        });
+        periods.collect()
     }
 
     /// The ways to the partitions of a queue, its home first. There is no other unless this node knows that it is spread.

@@ -225,6 +225,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         authentication: Authentication::AsBootstrapped { asks: true },
         cluster_keys: vec![cluster_key()],
         body_encryption: BodyEncryption::On,
+        other_services: None,
         clock_command: ClockCommand::FromHere,
         link_keys: vec![LinkKey::None],
         tls: ClientTls::Off,

@@ -3,7 +3,7 @@
 use ::http::Method;
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use zonemq_faults::chaos::{Behaviour, FindingKind, Report};
+use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_faults::{Effect, Fault};
 
 use super::operator::local_client;
@@ -68,17 +68,12 @@ pub(crate) async fn switch_on(
 
 /// The reports of all nodes that respond, together. A test may have stopped some.
 pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> Report {
-    let (client, mut all, mut used) = (local_client(folder), Report::default(), 0);
+    let (client, mut all) = (local_client(folder), Report::default());
     for node in &cluster.nodes {
         let response = client.get(&http::url(node.api, "/admin/chaos")).await;
         if let Ok(report) = response.and_then(|response| response.json::<Report>()) {
-            used += usize::from(report.counts(Behaviour::ServerError).chances > 0);
             all.merge(report);
         }
-    }
-    // Each node sees only its own requests, and a client may have repeated one at another node.
-    for finding in all.findings.iter_mut().filter(|_| used > 1) {
-        finding.is_proven &= finding.kind != FindingKind::RequestNotRepeated;
     }
     all
 }

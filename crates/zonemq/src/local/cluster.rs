@@ -13,6 +13,7 @@ use zonemq_world::{Random, World, real::RealWorld};
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
 use crate::files::key_file;
+use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::ServiceArgs;
 use crate::options::{Auth, Tls, zone};
 
@@ -65,6 +66,11 @@ pub(crate) struct Cluster {
     /// The regional address. Temporary clusters have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) regional: Option<SocketAddr>,
+    /// The file of `--kms-keys`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) kms_keys: Option<std::path::PathBuf>,
+    #[serde(flatten)]
+    pub(crate) other_services: OtherServicesArgs,
     /// Ordered by id.
     pub(crate) nodes: Vec<LocalNode>,
 }
@@ -166,6 +172,8 @@ impl Cluster {
             audience: Audience::default(),
             temporary: false,
             regional: None,
+            kms_keys: None,
+            other_services: OtherServicesArgs::default(),
             nodes,
         })
     }

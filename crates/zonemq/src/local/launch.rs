@@ -97,6 +97,10 @@ pub(crate) fn start(
     if key.exists() {
         command.arg("--cluster-key").arg(key);
     }
+    if let Some(keys) = &cluster.kms_keys {
+        command.arg("--kms-keys").arg(keys);
+    }
+    command.args(cluster.other_services.words());
     // Nor has it a setup.
     if folder.setup_file().exists() {
         command.arg("--setup").arg(folder.setup_file());

@@ -121,19 +121,24 @@ pub(crate) async fn start_dead(folder: &DataFolder, cluster: &Cluster) -> anyhow
     }
 }
 
-/// Starts a router in this process, on a free port. It reports to `traffic`.
+/// Starts a router in this process, on this port or else on a free one. It reports to `traffic`.
 pub(crate) async fn start_here(
     folder: &DataFolder,
     cluster: &Cluster,
+    port: u16,
     traffic: Option<mpsc::Sender<Traffic>>,
 ) -> Result<RegionalRouter, Failure> {
     let config = RouterConfig {
-        address: listened(cluster, 0),
+        address: listened(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
         key: Some(key_file::read_file(&folder.key_file())?),
         tls: cluster.service.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic,
+        other_services: cluster
+            .other_services
+            .for_node()
+            .map(|to| (to, cluster.service.host_names.clone())),
     };
     let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.context("the router cannot be started")?;

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs;
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 
+use anyhow::Context;
 use tokio::process::Command;
 use zonemq_keys::ROOT_KEY_PREFIX;
 
 use crate::failure::Failure;
-use crate::local::cluster::{ANY_KEY, Cluster, DataFolder};
+use crate::local::cluster::{ANY_KEY, CA_VARIABLES, Cluster, DataFolder};
+use crate::terminal::paragraph::shell_word;
 
 /// These would make SDKs use other keys or ignore the endpoints, or make zonemq use another cluster.
 /// `AWS_ENDPOINT_URL` stays: it has a lower priority, and without it the clients of other services would call AWS.
@@ -44,6 +49,58 @@ impl SdkEnvironment {
         Ok(environment)
     }
 
+    /// The same for a command of the user, whose own settings must go on working.
+    pub(crate) fn for_command(
+        folder: &DataFolder,
+        cluster: &Cluster,
+        address: SocketAddr,
+    ) -> Result<SdkEnvironment, Failure> {
+        let mut environment = SdkEnvironment::of(folder, cluster, address)?;
+        if let Some(other) = &cluster.other_services.other_services {
+            let given = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
+            if given.is_empty() || given.trim_end_matches('/') == format!("http://{other}") {
+                environment.set("AWS_ENDPOINT_URL", cluster.endpoint(address));
+            }
+        }
+        let own = folder.path().join("command");
+        let added = fs::create_dir_all(&own)
+            .and_then(|()| environment.keep_authorities(&own))
+            .and_then(|()| environment.wrap_aws_cli(&own));
+        added.with_context(|| format!("{} cannot be written", own.display()))?;
+        Ok(environment)
+    }
+
+    /// Adds the user's certificate authorities to that of the cluster.
+    fn keep_authorities(&mut self, folder: &std::path::Path) -> std::io::Result<()> {
+        for name in CA_VARIABLES {
+            let users = std::env::var_os(name).and_then(|file| fs::read(file).ok());
+            if let Some((ours, users)) = self.0.get(name).zip(users) {
+                let both = folder.join(format!("{name}.pem"));
+                fs::write(&both, [fs::read(ours)?, users].join(&b'\n'))?;
+                self.set(name, both);
+            }
+        }
+        Ok(())
+    }
+
+    /// Version 1 of the AWS CLI does not read the endpoints from the environment, and would call AWS.
+    fn wrap_aws_cli(&mut self, folder: &std::path::Path) -> std::io::Result<()> {
+        let Some(program) = in_path("aws") else {
+            return Ok(());
+        };
+        let (wrapper, program) = (folder.join("aws"), shell_word(&program.to_string_lossy()));
+        fs::write(
+            &wrapper,
+            include_str!("aws_wrapper.sh").replace("PROGRAM", &program),
+        )?;
+        fs::set_permissions(wrapper, fs::Permissions::from_mode(0o755))?;
+        let mut path = OsString::from(folder);
+        path.push(":");
+        path.push(std::env::var_os("PATH").unwrap_or_default());
+        self.set("PATH", path);
+        Ok(())
+    }
+
     pub(crate) fn set(&mut self, name: &'static str, value: impl Into<OsString>) {
         self.0.insert(name, value.into());
     }
@@ -61,6 +118,17 @@ impl SdkEnvironment {
     }
 }
 
+/// The program that a shell would start.
+pub(crate) fn in_path(program: &str) -> Option<PathBuf> {
+    let folders = std::env::var_os("PATH")?;
+    let mut paths = std::env::split_paths(&folders).map(|folder| folder.join(program));
+    let is_program = |path: &PathBuf| {
+        path.metadata()
+            .is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
+    };
+    std::path::absolute(paths.find(is_program)?).ok()
+}
+
 /// Whether STS has an endpoint, other than the one that `zonemq up` printed for an earlier cluster. An emulator such as
 /// LocalStack serves SQS and STS at one address as well, so the access key decides.
 fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
@@ -73,9 +141,14 @@ fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
 /// The proxy of a company network cannot reach this machine.
 fn without_proxy(variable: impl Fn(&str) -> Option<String>) -> [(&'static str, String); 2] {
     const HERE: &str = "127.0.0.1,localhost";
-    ["NO_PROXY", "no_proxy"].map(|name| match variable(name) {
-        Some(others) if !others.is_empty() => (name, format!("{others},{HERE}")),
-        _ => (name, HERE.to_owned()),
+    // Programs prefer one or the other, so each gets the user's exceptions.
+    let given = |name| variable(name).filter(|others| !others.is_empty());
+    [["NO_PROXY", "no_proxy"], ["no_proxy", "NO_PROXY"]].map(|[name, other]| {
+        match given(name).or_else(|| given(other)) {
+            Some(all) if all == "*" => (name, all),
+            Some(others) => (name, format!("{others},{HERE}")),
+            None => (name, HERE.to_owned()),
+        }
     })
 }
 
@@ -90,6 +163,6 @@ mod tests {
             variables[0],
             ("NO_PROXY", ".corp,127.0.0.1,localhost".to_owned())
         );
-        assert_eq!(variables[1], ("no_proxy", "127.0.0.1,localhost".to_owned()));
+        assert_eq!(variables[1], ("no_proxy", variables[0].1.clone()));
     }
 }

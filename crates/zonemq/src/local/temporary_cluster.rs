@@ -96,8 +96,11 @@ async fn end(mut up: Child) -> anyhow::Result<()> {
 
 fn up(arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> anyhow::Result<Child> {
     let program = std::env::current_exe().context("cannot find the zonemq program")?;
+    let arguments: Vec<_> = arguments.into_iter().collect();
+    let has_port = arguments.iter().any(|word| word.as_ref() == "--port");
     Command::new(program)
-        .args(["up", "--port", "0", "--temporary", "--json"])
+        .args(["up", "--temporary", "--json"])
+        .args((!has_port).then_some("--port=0"))
         .args(arguments)
         // It cannot lead to a free port, and SDKs would follow queue URLs to another cluster.
         .env_remove("ZONEMQ_PUBLIC_URL")

@@ -15,7 +15,7 @@ use tokio::process::Command;
 
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::local::sdk_environment::SdkEnvironment;
+use crate::local::sdk_environment::{SdkEnvironment, in_path};
 use crate::terminal::output::print_error;
 
 const MAX_FILES: usize = 1000;
@@ -193,12 +193,6 @@ fn interpreter(script: &Path) -> anyhow::Result<(PathBuf, Option<OsString>)> {
         Some((program, option)) => (program.into(), Some(option.trim().into())),
         None => (words.into(), None),
     })
-}
-
-fn in_path(program: &str) -> Option<PathBuf> {
-    let folders = std::env::var_os("PATH")?;
-    let mut paths = std::env::split_paths(&folders).map(|folder| folder.join(program));
-    std::path::absolute(paths.find(|path| path.is_file())?).ok()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ pub(crate) mod correlation;
 pub(crate) mod down;
 pub(crate) mod events;
 pub(crate) mod health;
+mod ignored_variables;
 mod image;
 mod init_scripts;
 pub(crate) mod keys;

@@ -218,6 +218,10 @@ fn read_input() -> Result<String, Failure> {
     })
 }
 
+/// A server error is tried again, as SDKs do, unless the node itself has already tried for a while.
+const ATTEMPTS: u32 = 3;
+const RETRY_WITHIN: Duration = Duration::from_secs(2);
+
 /// SQS or SNS at one node, in its default region.
 struct Service {
     name: &'static str,
@@ -265,11 +269,21 @@ impl Service {
         form.extend(parameters.iter().map(|(name, value)| {
             format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
         }));
-        let response = self
-            .client
-            .call(&self.url, (self.name, &self.region), form.join("&"))
-            .await;
-        let response = response.map_err(|error| no_response(&self.url, error))?;
+        let (form, began, mut attempts) = (form.join("&"), std::time::Instant::now(), 0);
+        let response = loop {
+            let response = self
+                .client
+                .call(&self.url, (self.name, &self.region), form.clone())
+                .await;
+            let response = response.map_err(|error| no_response(&self.url, error))?;
+            attempts += 1;
+            if !response.status.is_server_error()
+                || attempts == ATTEMPTS
+                || began.elapsed() > RETRY_WITHIN
+            {
+                break response;
+            }
+        };
         if response.status.is_success() {
             return Ok(Some(response.text));
         }

@@ -12,6 +12,7 @@ use crate::local::cluster::{Audience, ShapeArgs};
 use crate::operate::image;
 use crate::operate::setup::SetupArgs;
 use crate::operate::up::{self, UpArgs};
+use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 
@@ -33,6 +34,11 @@ pub(crate) struct TestArgs {
     /// Do one thing that AWS is allowed to do, in all queues and topics
     #[arg(long, value_name = "NAME", value_parser = chaos::behaviours())]
     chaos: Option<Behaviour>,
+    /// File with the KMS keys that queues and topics may name, as for `zonemq node`
+    #[arg(long, value_name = "FILE")]
+    kms_keys: Option<PathBuf>,
+    #[command(flatten)]
+    other_services: OtherServicesArgs,
     /// Print the address as one line of JSON when the server is ready
     #[arg(long)]
     json: bool,
@@ -75,6 +81,8 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         temporary: true,
         stop_with_input: args.stop_with_input,
         listen: false,
+        kms_keys: args.kms_keys,
+        other_services: args.other_services,
         chaos: args.chaos,
         audience: if args.local {
             Audience::LocalTests

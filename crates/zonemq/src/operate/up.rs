@@ -23,10 +23,11 @@ use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs};
 use crate::local::launch::{self, Lifetime};
 use crate::local::{parent_process, ports, router, stopped_nodes};
-use crate::operate::ca;
 use crate::operate::init_scripts::ScriptRunner;
 use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::operate::welcome::{print_json, print_next, print_welcome};
+use crate::operate::{ca, ignored_variables};
+use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 use crate::terminal::confirmation::name_cluster;
@@ -34,6 +35,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
+#[command(mut_args(other_services::hidden))]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
@@ -66,6 +68,11 @@ pub(crate) struct UpArgs {
     /// Let other machines and containers connect. Clients must sign their requests then, unless you add --auth off
     #[arg(long)]
     pub(crate) listen: bool,
+    /// File with the KMS keys that queues and topics may name, as for `zonemq node`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) kms_keys: Option<std::path::PathBuf>,
+    #[command(flatten)]
+    pub(crate) other_services: OtherServicesArgs,
     /// Who can connect, unless --listen decides that
     #[arg(skip)]
     pub(crate) audience: Audience,
@@ -107,6 +114,16 @@ const LOG_LINES_SHOWN: usize = 8;
 
 pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
+    if args.other_services.other_services.is_some() && !args.temporary {
+        return Err(Failure::usage(
+            "only `zonemq with` and `zonemq test` pass requests on to other services",
+        ));
+    }
+    args.other_services.check_port(args.shape.port)?;
+    // `with` names them itself, once for all its clusters.
+    if !args.temporary || args.audience.is_of_tests() {
+        ignored_variables::name(&[]);
+    }
     let plan = SetupPlan::read(&args.setup)?;
     // Removed when this function returns, whatever it returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
@@ -174,24 +191,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         }
         return Err(failure);
     }
-    let took = started.elapsed();
-    let status = status::collect(&folder, &cluster).await?;
-    if args.json {
-        print_json(&folder, &cluster)?;
-    } else {
-        print_welcome(&folder, &cluster, &status, took)?;
-        for sentence in status.disk_advice() {
-            print_line!("{sentence}");
-        }
-        if let Some(behaviour) = args.chaos {
-            print_line!("Chaos is on: {behaviour}. {}.", behaviour.description());
-        }
-        if cluster.audience.is_of_tests() {
-            print_line!("{READY_LINE}");
-        } else {
-            print_next(&folder, &cluster, &args.data.as_option(), lifetime);
-        }
-    }
+    print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // Programs expect a single line.
     let announce = |news: &str| {
         if !args.json {
@@ -209,6 +209,33 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             () = &mut orphaned => stop_all(&folder, &cluster).await,
         },
     }
+}
+
+async fn print_ready(
+    args: &UpArgs,
+    folder: &DataFolder,
+    cluster: &Cluster,
+    lifetime: Lifetime,
+    took: Duration,
+) -> Result<(), Failure> {
+    let status = status::collect(folder, cluster).await?;
+    if args.json {
+        print_json(folder, cluster)?;
+    } else {
+        print_welcome(folder, cluster, &status, took)?;
+        for sentence in status.disk_advice() {
+            print_line!("{sentence}");
+        }
+        if let Some(behaviour) = args.chaos {
+            print_line!("Chaos is on: {behaviour}. {}.", behaviour.description());
+        }
+        if cluster.audience.is_of_tests() {
+            print_line!("{READY_LINE}");
+        } else {
+            print_next(folder, cluster, &args.data.as_option(), lifetime);
+        }
+    }
+    Ok(())
 }
 
 /// Applies the file and runs the scripts.
@@ -292,10 +319,26 @@ async fn prepare_cluster(
         name_cluster(&old.name, format_args!("in {}", folder.path().display()));
         folder.clear()?;
     }
+    if args
+        .kms_keys
+        .as_ref()
+        .is_some_and(|keys| keys.exists() && !keys.is_file())
+    {
+        return Err(Failure::usage(
+            "--kms-keys must be a regular file, and no pipe: each node reads it at every start",
+        ));
+    }
+    let kms_keys = args
+        .kms_keys
+        .as_deref()
+        .map(std::path::absolute)
+        .transpose();
     let mut cluster = Cluster {
         service,
         audience,
         temporary: args.temporary,
+        kms_keys: kms_keys.context("the file of --kms-keys has no valid path")?,
+        other_services: args.other_services.clone(),
         ..cluster
     };
     ports::are_free(&cluster).await?;

@@ -12,6 +12,7 @@ use zonemq_world::{Address, Host};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY};
 use crate::options::members::{Advertised, member};
+use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::ServiceArgs;
 use crate::options::{DurationArg, zone};
 
@@ -30,6 +31,7 @@ Exit codes:
     clippy::struct_excessive_bools,
     reason = "each is a flag of the command"
 )]
+#[command(mut_args(other_services::hidden))]
 pub(crate) struct NodeArgs {
     /// Name of the cluster. A data folder belongs to the same cluster permanently
     #[arg(
@@ -189,6 +191,8 @@ pub(crate) struct NodeArgs {
     /// Allow chaos: only for the nodes of temporary clusters
     #[arg(long, hide = true, requires = "enable_faults")]
     pub(crate) allow_chaos: bool,
+    #[command(flatten)]
+    pub(crate) other_services: OtherServicesArgs,
     /// Initial faults as JSON
     #[arg(long, hide = true, value_name = "JSON", requires = "enable_faults")]
     pub(crate) active_faults: Option<String>,

@@ -78,6 +78,11 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let args = joining::complete(args).await?;
     let me = check_members(&args)?.clone();
     check_zones(&args)?;
+    if args.other_services.other_services.is_some() && args.setup.is_none() {
+        return Err(Failure::usage(
+            "only `zonemq with` and `zonemq test` pass requests on to other services",
+        ));
+    }
     let keys = peer_keys::read_all(&args)?;
     let read_kms_keys = |file| read_secret(file, "for --kms-keys", KmsKeys::parse);
     let mut keys = Keys {
@@ -249,6 +254,7 @@ fn config(
         sns_certificate_host: args.service.topics.sns_certificate_host.clone(),
         webhooks_to: args.service.topics.webhooks_to(),
         webhooks_ca: Authorities::default(),
+        other_services: args.other_services.for_node(),
         clock_command: if args.enable_faults {
             ClockCommand::FromHere
         } else {

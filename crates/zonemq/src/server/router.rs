@@ -86,6 +86,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         tls: args.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic: None,
+        other_services: None,
     };
     let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.map_err(Failure::usage)?;

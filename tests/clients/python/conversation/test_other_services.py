@@ -15,7 +15,6 @@ import pytest
         ("ec2", "describe_regions", {}),
         ("iam", "list_roles", {}),
         ("route53", "list_hosted_zones", {}),
-        ("cloudwatch", "list_metrics", {}),
         ("arc-region-switch", "list_plans", {}),
         ("sts", "get_session_token", {}),
     ],

@@ -10,8 +10,6 @@ use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 
 /// Chaos leaves further queues and topics alone.
 const MAX_TARGETS: usize = 10_000;
-/// No further entry of a queue or topic fails while so many have not been sent again.
-const MAX_FAILED_ENTRIES: usize = 1_000;
 /// Older deliveries are forgotten, so their deletes take effect.
 const MAX_DELIVERIES: usize = 100_000;
 /// A rejected batch is compared with the latest duplicates.
@@ -68,17 +66,16 @@ struct FailedRequest {
     /// Its first message, if it sends any.
     body: Option<u64>,
     is_repeated: bool,
-    /// Whether other messages were sent afterwards. One of them may be this one with another body.
-    is_followed: bool,
 }
 
 /// What chaos has done to a queue or topic.
 #[derive(Debug, Default)]
 struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
-    /// The bodies of failed entries that have not been sent again.
-    failed_entries: BTreeSet<u64>,
-    first_failed_entry: Option<Example>,
+    /// The body of the entry that has failed last, until it is sent again. No other entry fails meanwhile: a client may
+    /// repeat it with another body, and must then succeed.
+    failed_entry: Option<(u64, Example)>,
+    has_made_room: bool,
     was_poll_emptied: bool,
 }
 
@@ -91,22 +88,18 @@ impl Traffic {
             .filter(|failed| !failed.is_repeated)
             .map(|failed| Finding {
                 kind: FindingKind::RequestNotRepeated,
-                // A consumer that is stopped need not receive or delete again.
-                is_proven: failed.body.is_some() && !failed.is_followed,
+                // A client may have told its caller, used another queue, or been stopped.
+                is_proven: false,
                 count: 1,
                 first: failed.example.clone(),
             });
-        let entries = self
-            .first_failed_entry
-            .iter()
-            .filter(|_| !self.failed_entries.is_empty())
-            .map(|first| Finding {
-                kind: FindingKind::EntryNotRepeated,
-                // A library may have told its caller instead.
-                is_proven: false,
-                count: self.failed_entries.len() as u64,
-                first: first.clone(),
-            });
+        let entries = self.failed_entry.iter().map(|(_, example)| Finding {
+            kind: FindingKind::EntryNotRepeated,
+            // A library may have told its caller instead.
+            is_proven: false,
+            count: 1,
+            first: example.clone(),
+        });
         requests.chain(entries)
     }
 }
@@ -125,8 +118,13 @@ pub(crate) struct Ledger {
     report: Report,
     targets: BTreeMap<Target, Traffic>,
     deliveries: BTreeMap<(QueueId, MessageKey), Delivery>,
-    /// The receipt handles of both copies, as text.
-    duplicates: VecDeque<([String; 2], Example)>,
+    /// The receipt handles of both copies.
+    duplicates: VecDeque<([ReceiptHandle; 2], Example)>,
+    /// Duplicates whose batch was rejected, until the client repeats it in another way. The flag says that no later
+    /// delivery has been handled either.
+    rejected: BTreeMap<(QueueId, MessageKey), (Example, bool)>,
+    /// Messages that chaos itself has received once, and released.
+    held: BTreeSet<(QueueId, MessageKey)>,
 }
 
 impl Ledger {
@@ -150,15 +148,12 @@ impl Ledger {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
-        let last_has_failed = request
-            .bodies
-            .last()
-            .is_some_and(|last| traffic.failed_entries.contains(last));
-        let entries = request
-            .bodies
-            .iter()
-            .filter(|body| traffic.failed_entries.remove(body))
-            .count();
+        let repeated_entry = traffic
+            .failed_entry
+            .take_if(|(body, _)| request.bodies.contains(body));
+        let last_has_failed = repeated_entry
+            .as_ref()
+            .is_some_and(|(body, _)| request.bodies.last() == Some(body));
         let mut is_repeat = false;
         if let Some(failed) = traffic
             .failed_requests
@@ -168,11 +163,11 @@ impl Ledger {
             is_repeat = failed
                 .body
                 .is_none_or(|body| request.bodies.contains(&body));
-            (failed.is_repeated, failed.is_followed) = (is_repeat, true);
+            failed.is_repeated = is_repeat;
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
-        if entries > 0 {
-            self.counts(request.failing_entries()).repeated += entries as u64;
+        if repeated_entry.is_some() {
+            self.counts(request.failing_entries()).repeated += 1;
         }
         last_has_failed
     }
@@ -188,27 +183,57 @@ impl Ledger {
             example: request.example(None),
             body: request.bodies.first().copied(),
             is_repeated: false,
-            is_followed: false,
         };
         traffic.failed_requests.insert(request.command, failed);
         self.acted(Behaviour::ServerError, request.example(None));
         true
     }
 
-    /// Whether another failed entry can be remembered. Otherwise, its repetition would fail as well.
-    pub(crate) fn may_fail_entry(&mut self, request: &Request) -> bool {
-        self.traffic(&request.target)
-            .is_some_and(|traffic| traffic.failed_entries.len() < MAX_FAILED_ENTRIES)
+    /// Chooses the last entry of a batch to fail, unless an earlier one has not been sent again. Returns whether it has.
+    pub(crate) fn fail_last_entry(&mut self, request: &Request) -> bool {
+        let traffic = self
+            .traffic(&request.target)
+            .filter(|it| it.failed_entry.is_none());
+        let Some((traffic, last)) = traffic.zip(request.bodies.last()) else {
+            return false;
+        };
+        traffic.failed_entry = Some((*last, request.example(None)));
+        true
     }
 
-    pub(crate) fn failed_last_entry(&mut self, request: &Request) {
-        if let Some(traffic) = self.traffic(&request.target) {
-            traffic.failed_entries.extend(request.bodies.last());
-            traffic
-                .first_failed_entry
-                .get_or_insert_with(|| request.example(None));
+    /// Notes whether the client was told of that entry. It is not if the whole batch has failed.
+    pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_told: bool) {
+        if was_told {
+            self.acted(request.failing_entries(), request.example(None));
+        } else if let Some(traffic) = self.traffic(&request.target) {
+            traffic.failed_entry = None;
         }
-        self.acted(request.failing_entries(), request.example(None));
+    }
+
+    /// Whether a full response gives up a message for a copy. Only the first one of a queue does.
+    pub(crate) fn makes_room(&mut self, request: &Request) -> bool {
+        let traffic = self.traffic(&request.target);
+        traffic.is_some_and(|traffic| !std::mem::replace(&mut traffic.has_made_room, true))
+    }
+
+    /// Notes a receive that no client has seen.
+    pub(crate) fn hold(&mut self, handle: &ReceiptHandle) {
+        self.held.insert((handle.queue, handle.message));
+        if self.held.len() > MAX_DELIVERIES {
+            self.held.pop_first();
+        }
+    }
+
+    /// Leaves such a receive out of the count that the client sees.
+    pub(crate) fn hide_own_receive(&self, message: &mut ReceivedMessage) {
+        let key = (message.receipt_handle.queue, message.receipt_handle.message);
+        if self.held.contains(&key) && message.receive_count > 1 {
+            message.receive_count -= 1;
+        }
+    }
+
+    pub(crate) fn count_request(&mut self) {
+        self.report.requests += 1;
     }
 
     /// Empties every second short poll that would get messages, beginning with the first. Returns whether it has.
@@ -273,8 +298,7 @@ impl Ledger {
         if self.duplicates.len() == MAX_DUPLICATES {
             self.duplicates.pop_front();
         }
-        self.duplicates
-            .push_back((handles.map(|handle| handle.to_string()), example.clone()));
+        self.duplicates.push_back((handles, example.clone()));
         self.acted(Behaviour::Duplicate, example);
     }
 
@@ -282,19 +306,27 @@ impl Ledger {
     /// send such a batch on purpose.
     pub(crate) fn rejected_batch(&mut self, operation: &str, request: &str) {
         let mut duplicates = self.duplicates.iter();
-        if let Some((_, example)) =
-            duplicates.rfind(|(handles, _)| handles.iter().all(|handle| request.contains(handle)))
+        let is_named = |handle: &ReceiptHandle| request.contains(&handle.to_string());
+        if let Some(([handle, _], example)) =
+            duplicates.rfind(|(handles, _)| handles.iter().all(is_named))
+            && self.rejected.len() < MAX_DUPLICATES
         {
-            let first = Example {
+            let example = Example {
                 operation: operation.to_owned(),
                 ..example.clone()
             };
-            self.report.add(Finding {
-                kind: FindingKind::BatchIdsNotDistinct,
-                is_proven: true,
-                count: 1,
-                first,
-            });
+            self.rejected
+                .insert((handle.queue, handle.message), (example, true));
+        }
+    }
+
+    /// Notes a valid request with this handle. A client that repeats a rejected batch in another way makes no mistake.
+    pub(crate) fn used(&mut self, handle: &ReceiptHandle) {
+        let key = (handle.queue, handle.message);
+        if handle.receive_count == 1 {
+            self.rejected.remove(&key);
+        } else if let Some((_, is_proven)) = self.rejected.get_mut(&key) {
+            *is_proven = false;
         }
     }
 
@@ -313,6 +345,14 @@ impl Ledger {
             .values()
             .flat_map(Traffic::findings)
             .for_each(|finding| report.add(finding));
+        for (first, is_proven) in self.rejected.values().cloned() {
+            report.add(Finding {
+                kind: FindingKind::BatchIdsNotDistinct,
+                is_proven,
+                count: 1,
+                first,
+            });
+        }
         report
     }
 }
@@ -345,24 +385,24 @@ mod tests {
     }
 
     #[test]
-    fn only_a_send_after_which_nothing_was_sent_is_a_proven_mistake() {
+    fn request_that_is_not_repeated_is_no_proven_mistake() {
         let mut ledger = Ledger::default();
         assert!(ledger.fail_request(&request("SendMessages", &[1])));
-        assert_eq!(proofs(&ledger), [true]);
         ledger.observe(&request("SendMessages", &[2]));
-        assert_eq!(
-            proofs(&ledger),
-            [false],
-            "it may be the same message with another timestamp"
-        );
+        assert_eq!(proofs(&ledger), [false]);
         ledger.observe(&request("SendMessages", &[3, 1]));
         assert!(proofs(&ledger).is_empty());
-        assert!(ledger.fail_request(&request("ReceiveMessages", &[])));
-        assert_eq!(
-            proofs(&ledger),
-            [false],
-            "the consumer may have been stopped"
-        );
+    }
+
+    #[test]
+    fn entry_that_is_repeated_with_another_body_does_not_fail_again() {
+        let mut ledger = Ledger::default();
+        let mut fails = |bodies: &[u64]| {
+            let batch = request("SendMessages", bodies);
+            !ledger.observe(&batch) && ledger.fail_last_entry(&batch)
+        };
+        let batches: [&[u64]; 5] = [&[1, 2], &[2], &[3, 4], &[44], &[444]];
+        assert_eq!(batches.map(&mut fails), [true, false, true, false, false]);
     }
 
     #[test]
@@ -375,11 +415,11 @@ mod tests {
         ledger.forget(|target| target.name == "orders");
         assert!(ledger.fail_request(&send));
         ledger.observe(&send);
-        assert_eq!(proofs(&ledger), [true]);
+        assert_eq!(proofs(&ledger), [false]);
     }
 
     #[test]
-    fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_of_a_duplicate() {
+    fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_made_up_for() {
         let handles = [1, 2].map(|receive_count| ReceiptHandle {
             queue: QueueId(1),
             message: MessageKey(1),
@@ -395,5 +435,9 @@ mod tests {
             &format!("{} {}", handles[1], handles[0]),
         );
         assert_eq!(proofs(&ledger), [true]);
+        ledger.used(&handles[1]);
+        assert_eq!(proofs(&ledger), [false]);
+        ledger.used(&handles[0]);
+        assert!(proofs(&ledger).is_empty());
     }
 }

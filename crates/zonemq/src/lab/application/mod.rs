@@ -42,7 +42,7 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     })?;
     let (up, _queues) = args.options_of_up()?;
     let (traffic, requests) = mpsc::channel(WAITING_REQUESTS);
-    let mut runner = Runner::new(up, args.command, Entry::Regional(Some(traffic)))?;
+    let mut runner = args.runner(up, Entry::Regional(Some(traffic)))?;
     let size = scenario.cluster;
     let test_cluster = TestCluster::build(size, size.queue_groups, &runner.up, &mut runner.stop);
     let test_cluster = test_cluster.await?;

@@ -1,18 +1,19 @@
 //! `zonemq with --chaos`: runs the command with one behaviour after the other, and finds out which it does not survive.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
+use indicatif::{ProgressBar, ProgressStyle};
 use zonemq_faults::chaos::Behaviour;
 
 use super::runner::{Run, Runner, Unattended};
-use super::verdicts::{self, Verdict};
+use super::verdicts::{self, Evidence, Verdict};
 use crate::failure::Failure;
-use crate::terminal::output::print_line;
+use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::shell_word;
 
 /// A behaviour is blamed after so many failures that alternate with passes of plain runs.
@@ -20,23 +21,41 @@ const FAILURES: usize = 3;
 /// A command that waits for a lost message never ends. It gets this many times the time of the plain run, and a minute.
 const TIME_FACTOR: u32 = 10;
 
+/// The end of a failing output, where test runners list what has failed.
+const TAIL_LINES: usize = 30;
+const TAIL_BYTES: u64 = 16 << 10;
+
 /// Runs the command once, with its normal output. What chaos has shown goes to the standard error.
-pub(super) async fn run_one(mut runner: Runner, behaviour: Behaviour) -> Result<ExitCode, Failure> {
+pub(super) async fn run_one(
+    mut runner: Runner,
+    behaviour: Behaviour,
+    fails_untested: bool,
+) -> Result<ExitCode, Failure> {
     let run = runner.run(Some(behaviour), None).await?;
     let verdict = Verdict::of(behaviour, &run);
     let mut text = vec![verdicts::line(behaviour, verdict, &run)];
-    text.extend(verdicts::explanations(behaviour, verdict, &run));
+    text.extend(verdicts::explanations(
+        behaviour,
+        verdict,
+        &run,
+        Evidence::OneRun,
+    ));
     // There is no other way to report that the output is closed.
     let _ = writeln!(std::io::stderr(), "\n{}", text.join("\n\n"));
-    Ok(run
-        .code
-        .unwrap_or(1)
-        .max(u8::from(verdict == Verdict::Mistake))
-        .into())
+    let is_bad = verdict == Verdict::Mistake || (fails_untested && verdict == Verdict::Untested);
+    Ok(run.code.unwrap_or(1).max(is_bad.into()).into())
 }
 
-/// Runs the command without chaos, and then with each default behaviour that has a chance.
-pub(super) async fn run_all(runner: Runner) -> Result<ExitCode, Failure> {
+/// Which behaviours are compared with runs without chaos.
+pub(super) struct Series {
+    pub(super) behaviours: Vec<Behaviour>,
+    /// Whether the user has named them.
+    pub(super) are_named: bool,
+    pub(super) fails_untested: bool,
+}
+
+/// Runs the command without chaos, and then with each behaviour that has a chance.
+pub(super) async fn run_all(runner: Runner, series: Series) -> Result<ExitCode, Failure> {
     let folder = tempfile::Builder::new()
         .prefix("zonemq-chaos-")
         .tempdir()
@@ -55,34 +74,44 @@ pub(super) async fn run_all(runner: Runner) -> Result<ExitCode, Failure> {
         let _ = std::io::copy(&mut output, &mut std::io::stdout());
         return Ok(plain.code.unwrap_or(1).into());
     }
+    if plain.report.requests == 0 {
+        return Err(anyhow!(
+            "no request of the command reached the cluster, so chaos can test nothing. Its clients may be mocked, or \
+             have an endpoint of their own: remove that, or serve it with --port"
+        )
+        .into());
+    }
     runs.limit = plain.took * TIME_FACTOR + Duration::from_mins(1);
-    let (mut explanations, mut is_bad) = (Vec::new(), false);
-    // Most test suites poll once and expect a message, so `empty-poll` says little about their application.
-    for behaviour in Behaviour::ALL
-        .into_iter()
-        .filter(|it| *it != Behaviour::EmptyPoll)
-    {
+    let (mut explanations, mut is_bad, mut keeps_output) = (Vec::new(), false, false);
+    for behaviour in series.behaviours {
         if plain.report.counts(behaviour).chances == 0 {
             print_line!("{}", verdicts::skipped_line(behaviour));
+            is_bad |= series.fails_untested && series.are_named;
             continue;
         }
-        let (run, _) = runs.next(Some(behaviour)).await?;
+        let (run, output) = runs.next(Some(behaviour)).await?;
         let verdict = match Verdict::of(behaviour, &run) {
             Verdict::Failed if !runs.always_fails_with(behaviour).await? => Verdict::Unstable,
             verdict => verdict,
         };
         print_line!("{}", verdicts::line(behaviour, verdict, &run));
-        is_bad |= !matches!(verdict, Verdict::Passed | Verdict::Untested);
-        let mut own = verdicts::explanations(behaviour, verdict, &run);
-        if let Some(last) = own.last_mut() {
+        is_bad |=
+            verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
+        let mut own =
+            verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(FAILURES));
+        if let Some(last) = own.last_mut().filter(|_| verdict != Verdict::Untested) {
             *last = format!("{last}\n  Repeat: {}", repeating_command(behaviour));
+            if !run.has_passed() {
+                *last = format!("{last}\n  The end of its output:{}", tail(&output)?);
+            }
+            keeps_output = true;
         }
         explanations.append(&mut own);
     }
     for explanation in &explanations {
         print_line!("\n{explanation}");
     }
-    if !explanations.is_empty() {
+    if keeps_output {
         print_line!(
             "\nThe output of each run is in {}.",
             folder.keep().display()
@@ -109,6 +138,14 @@ impl Runs<'_> {
         ));
         let output =
             File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
+        // Only a terminal shows it.
+        let style = ProgressStyle::with_template("run {msg}, for {elapsed}")
+            .context("the template of the progress")?;
+        let with = behaviour.map_or("without chaos".to_owned(), |it| format!("with {it}"));
+        let progress = ProgressBar::new_spinner()
+            .with_style(style)
+            .with_message(format!("{} {with}", self.count));
+        progress.enable_steady_tick(Duration::from_secs(1));
         let run = self
             .runner
             .run(
@@ -118,12 +155,17 @@ impl Runs<'_> {
                     limit: self.limit,
                 }),
             )
-            .await?;
-        Ok((run, path))
+            .await;
+        progress.finish_and_clear();
+        Ok((run?, path))
     }
 
     /// After a first failure: whether the command goes on passing without the behaviour, and failing with it.
     async fn always_fails_with(&mut self, behaviour: Behaviour) -> Result<bool, Failure> {
+        print_error!(
+            "the command failed with {behaviour}: up to {} more runs rule out chance",
+            2 * FAILURES - 1
+        );
         for _ in 1..FAILURES {
             if !self.next(None).await?.0.has_passed()
                 || self.next(Some(behaviour)).await?.0.has_passed()
@@ -136,14 +178,39 @@ impl Runs<'_> {
     }
 }
 
+/// The last lines of a file that are not empty, each after a line break.
+fn tail(path: &Path) -> anyhow::Result<String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|mut file| {
+        file.seek(SeekFrom::Start(
+            file.metadata()?.len().saturating_sub(TAIL_BYTES),
+        ))?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes)
+    });
+    read.context("the output of the command cannot be read")?;
+    let text = String::from_utf8_lossy(&bytes);
+    let lines: Vec<&str> = text
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .collect();
+    let last = &lines[lines.len().saturating_sub(TAIL_LINES)..];
+    Ok(last.iter().flat_map(|line| ["\n    | ", line]).collect())
+}
+
 /// This command line with one behaviour, for a shell.
 fn repeating_command(behaviour: Behaviour) -> String {
-    let mut words: Vec<String> = std::env::args_os()
+    let mut given = std::env::args_os()
         .skip(1)
-        .map(|word| word.to_string_lossy().into_owned())
-        .collect();
-    if let Some(option) = words.iter_mut().find(|word| *word == "--chaos") {
-        *option = format!("--chaos={behaviour}");
+        .map(|word| word.to_string_lossy().into_owned());
+    let mut words = Vec::new();
+    while let Some(word) = given.next() {
+        match word.split('=').next() {
+            Some("--chaos") => words.push(format!("--chaos={behaviour}")),
+            Some("--except") if word == "--except" => drop(given.next()),
+            Some("--except") => {}
+            Some("--") => words.extend([word].into_iter().chain(&mut given)),
+            _ => words.push(word),
+        }
     }
     let words: Vec<String> = words.iter().map(|word| shell_word(word)).collect();
     format!("zonemq {}", words.join(" "))

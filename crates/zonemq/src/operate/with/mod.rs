@@ -1,26 +1,32 @@
 //! `zonemq with -- COMMAND`: runs a command, for example a test suite, with a temporary cluster.
 
 mod chaos;
+mod leftovers;
 pub(crate) mod runner;
+mod surroundings;
 mod verdicts;
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use zonemq_faults::chaos::Behaviour;
 
 use self::runner::{Entry, Runner};
 use crate::client::chaos::behaviours;
 use crate::failure::Failure;
+use crate::operate::ignored_variables;
 use crate::operate::queue_file::CheckedFile;
 use crate::operate::setup::SetupArgs;
-use crate::options::{Tls, zone};
+use crate::options::other_services::OtherServicesArgs;
+use crate::options::{Tls, queue_groups, zone};
 
 const ABOUT_THE_COMMAND: &str = "\
 The environment variables of the AWS SDKs lead the command to the cluster, which is deleted when the command ends. The
-exit code is that of the command. With --chaos, it is 1 if a behaviour
-makes the command fail, or shows a mistake.";
+exit code is that of the command. With --chaos, it is 1 if a behaviour makes the command fail or shows a mistake, and if
+no request has reached the cluster.";
 
 #[derive(Args, Debug)]
 #[command(after_help = ABOUT_THE_COMMAND)]
@@ -43,11 +49,30 @@ pub(crate) struct WithArgs {
     /// Use TLS, with certificates that the cluster creates
     #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
     pub(crate) tls: Option<Tls>,
-    /// Run the command once for each thing that AWS is allowed to do, or only with this one, and report which
-    /// assumptions it makes
-    #[arg(long, value_name = "NAME", require_equals = true, value_parser = behaviours())]
-    #[expect(clippy::option_option, reason = "an option whose value is optional")]
-    chaos: Option<Option<Behaviour>>,
+    /// Port of the address that the command gets, for an application with a fixed endpoint. Further nodes take the next ports [default: a free one]
+    #[arg(long)]
+    port: Option<u16>,
+    /// AWS region of the cluster and of the command [default: us-east-1, or ZONEMQ_REGION]
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    region: Option<String>,
+    /// Divide queues and topics among this many Raft groups
+    #[arg(long, value_name = "COUNT", value_parser = queue_groups(), conflicts_with = "scenario")]
+    queue_groups: Option<u32>,
+    /// File with the KMS keys that queues and topics may name, as for `zonemq node`
+    #[arg(long, value_name = "FILE")]
+    kms_keys: Option<PathBuf>,
+    #[command(flatten)]
+    other_services: OtherServicesArgs,
+    /// Run the command once for each thing that AWS is allowed to do, and report which of them make it fail. With one
+    /// name, it runs once with its normal output. With several, separated by commas, only these are compared
+    #[arg(long, value_name = "NAME", require_equals = true, num_args = 0..=1, value_delimiter = ',', value_parser = behaviours())]
+    chaos: Option<Vec<Behaviour>>,
+    /// Leave these behaviours of chaos out
+    #[arg(long, value_name = "NAME", requires = "chaos", value_delimiter = ',', value_parser = behaviours())]
+    except: Vec<Behaviour>,
+    /// Let chaos fail if a behaviour stays untested, or if one that was named is skipped
+    #[arg(long, requires = "chaos")]
+    fail_untested: bool,
     /// Command with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
@@ -69,7 +94,22 @@ impl WithArgs {
         if let Some(Tls::Auto) = self.tls {
             up.extend(["--tls".into(), "auto".into()]);
         }
+        if let Some(region) = &self.region {
+            up.extend(["--region".into(), region.into()]);
+        }
+        if let Some(keys) = &self.kms_keys {
+            up.extend(["--kms-keys".into(), keys.into()]);
+        }
+        up.extend(self.other_services.words());
         Ok((up, queues))
+    }
+
+    /// The runner of the command. Says first what in the environment will not do what it seems to.
+    pub(crate) fn runner(&self, up: Vec<OsString>, entry: Entry) -> Result<Runner, Failure> {
+        self.other_services.check_port(self.port)?;
+        ignored_variables::name(&["ZONEMQ_PUBLIC_URL"]);
+        surroundings::warn(self.port, self.region.is_some());
+        Ok(Runner::new(up, self.command.clone(), entry, self.port)?)
     }
 }
 
@@ -82,10 +122,32 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     } else {
         Entry::FirstNode
     };
-    let runner = Runner::new(up, args.command, entry)?;
-    match args.chaos {
-        None => runner.run_plainly().await,
-        Some(Some(behaviour)) => chaos::run_one(runner, behaviour).await,
-        Some(None) => chaos::run_all(runner).await,
+    if let Some(groups) = args.queue_groups {
+        up.extend(["--queue-groups".into(), groups.to_string().into()]);
+    }
+    let runner = args.runner(up, entry)?;
+    let fails_untested = args.fail_untested;
+    let Some(named) = args.chaos else {
+        return runner.run_plainly().await;
+    };
+    // Most test suites poll once and expect a message, so `empty-poll` says little about their application.
+    let is_wanted =
+        |it: &Behaviour| named.contains(it) || (named.is_empty() && *it != Behaviour::EmptyPoll);
+    let wanted = Behaviour::ALL.into_iter().filter(is_wanted);
+    let behaviours: Vec<Behaviour> = wanted.filter(|it| !args.except.contains(it)).collect();
+    match (named.as_slice(), behaviours.is_empty()) {
+        (_, true) => Err(Failure::usage("--except leaves no behaviour of chaos")),
+        ([one], _) => chaos::run_one(runner, *one, fails_untested).await,
+        _ => {
+            chaos::run_all(
+                runner,
+                chaos::Series {
+                    behaviours,
+                    are_named: !named.is_empty(),
+                    fails_untested,
+                },
+            )
+            .await
+        }
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_node::Traffic;
 
+use super::leftovers;
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
@@ -38,6 +39,10 @@ pub(crate) struct Runner {
     pub(crate) up: Vec<OsString>,
     command: Vec<OsString>,
     entry: Entry,
+    /// The port of the entry, unless it is a free one.
+    port: Option<u16>,
+    /// The process group of the last command that had one.
+    group: Option<Pid>,
     pub(crate) stop: StopSignal,
 }
 
@@ -72,15 +77,22 @@ impl Run {
 
 impl Runner {
     pub(crate) fn new(
-        up: Vec<OsString>,
+        mut up: Vec<OsString>,
         command: Vec<OsString>,
         entry: Entry,
+        port: Option<u16>,
     ) -> anyhow::Result<Runner> {
+        let port = port.filter(|port| *port != 0);
+        if let (Entry::FirstNode, Some(port)) = (&entry, port) {
+            up.extend(["--port".into(), port.to_string().into()]);
+        }
         let stop = StopSignal::catch().context("cannot handle signals")?;
         Ok(Runner {
             up,
             command,
             entry,
+            port,
+            group: None,
             stop,
         })
     }
@@ -112,16 +124,20 @@ impl Runner {
             if let Some(behaviour) = behaviour {
                 chaos::switch_on(&folder, &cluster, behaviour).await?;
             }
+            // Init scripts have made requests as well.
+            let before = chaos::report(&folder, &cluster).await.requests;
             let began = Instant::now();
             let code = self.run_command(&folder, &cluster, unattended).await?;
-            Ok(Run {
-                code,
-                took: began.elapsed(),
-                report: chaos::report(&folder, &cluster).await,
-            })
+            let (took, mut report) = (began.elapsed(), chaos::report(&folder, &cluster).await);
+            report.requests = report.requests.saturating_sub(before);
+            Ok(Run { code, took, report })
         };
-        let run = running.await;
+        let (run, data) = (running.await, own.data().to_owned());
+        // First, because the command may have started nodes.
         own.end().await?;
+        if let Some(group) = self.group.take() {
+            leftovers::stop(group, &data, self.port.is_some()).await;
+        }
         run
     }
 
@@ -133,11 +149,13 @@ impl Runner {
         unattended: Option<Unattended>,
     ) -> Result<Option<u8>, Failure> {
         let Entry::Regional(traffic) = &self.entry else {
-            let environment = SdkEnvironment::of(folder, cluster, cluster.first_address())?;
+            let environment =
+                SdkEnvironment::for_command(folder, cluster, cluster.first_address())?;
             return self.run_in(&environment, unattended).await;
         };
-        let router = router::start_here(folder, cluster, traffic.clone()).await?;
-        let environment = SdkEnvironment::of(folder, cluster, router.address())?;
+        let router =
+            router::start_here(folder, cluster, self.port.unwrap_or(0), traffic.clone()).await?;
+        let environment = SdkEnvironment::for_command(folder, cluster, router.address())?;
         let code = self.run_in(&environment, unattended).await;
         router.shutdown().await;
         code
@@ -206,6 +224,7 @@ impl Runner {
         limit: Duration,
     ) -> Result<Option<u8>, Failure> {
         let group = pid_of(&child).context("the command has no process")?;
+        self.group = Some(group);
         let is_interrupted = tokio::select! {
             ended = child.wait() => return Ok(Some(exit_code(ended.context("cannot wait for the command")?))),
             () = tokio::time::sleep(limit) => false,

@@ -55,7 +55,7 @@ pub(super) fn skipped_line(behaviour: Behaviour) -> String {
         Behaviour::ServerError => "no message was sent or received",
         Behaviour::Duplicate => "no response from a standard queue had room for a copy",
         Behaviour::FailedEntry => "no SendMessageBatch",
-        Behaviour::Redelivery => "no message was deleted from a standard queue",
+        Behaviour::Redelivery => "no first delivery from a standard queue was deleted",
         Behaviour::Reorder | Behaviour::EmptyPoll => {
             "no message was received from a standard queue"
         }
@@ -84,7 +84,7 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
         ),
         Behaviour::Duplicate => format!("{messages} came twice in one response"),
         Behaviour::FailedEntry | Behaviour::FailedPublish => format!(
-            "{} failed; {again} sent again",
+            "{} failed; {again} followed by the same body",
             counted(acted, "entry", "entries")
         ),
         Behaviour::Redelivery => {
@@ -115,16 +115,56 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
     row(behaviour.name(), word, &(done + end))
 }
 
-/// A paragraph for a failure and for each finding.
-pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run) -> Vec<String> {
-    let failure = match (verdict, run.report.counts(behaviour).first) {
-        (Verdict::Failed, Some(first)) => Some(assumption(behaviour, &first)),
-        (Verdict::Unstable, _) => Some(
+/// What is known about the cause of a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Evidence {
+    OneRun,
+    /// So many runs with the behaviour have failed, and those without it before, between and after them have passed.
+    Repeated(usize),
+}
+
+/// A paragraph for the verdict, if it needs one, and for each finding.
+pub(super) fn explanations(
+    behaviour: Behaviour,
+    verdict: Verdict,
+    run: &Run,
+    evidence: Evidence,
+) -> Vec<String> {
+    let Counts {
+        acted,
+        repeated,
+        first,
+        ..
+    } = run.report.counts(behaviour);
+    let is_unseen = behaviour == Behaviour::Redelivery && acted > 0 && repeated == 0;
+    let of_verdict = match (verdict, evidence, first) {
+        (Verdict::Failed | Verdict::Unstable, Evidence::OneRun, _) => Some(
+            "the command failed. One run does not show whether this behaviour is the reason: --chaos without a name compares several runs.".to_owned(),
+        ),
+        (Verdict::Failed, Evidence::Repeated(times), Some(first)) => {
+            let cause = if is_unseen {
+                format!(
+                    "The deleted {} returned, but was not received again, so no handler saw a copy. A test may have \
+                     found it in the counts of the queue.",
+                    place(&first)
+                )
+            } else {
+                possible_cause(behaviour, &first)
+            };
+            Some(format!("the command failed {times} times with this behaviour, and never without it. {cause}"))
+        }
+        (Verdict::Unstable, ..) => Some(
             "the command failed, but not only or not always because of this behaviour, so it is not blamed. Make the tests repeatable first.".to_owned(),
+        ),
+        (Verdict::Untested, ..) if is_unseen => Some(
+            "the command ended before it received a copy, so its handler was not tested. Let the test receive until the queue is empty, and check the result after that.".to_owned(),
+        ),
+        (Verdict::Untested, ..) if behaviour == Behaviour::Reorder => Some(
+            "no message could be overtaken. Let a test send several before it receives them. If it receives one at a time, the queue needs a visibility timeout, and a maxReceiveCount of at least 3 or none.".to_owned(),
         ),
         _ => None,
     };
-    let paragraphs = failure
+    let paragraphs = of_verdict
         .into_iter()
         .chain(run.report.findings.iter().map(finding));
     paragraphs
@@ -142,12 +182,12 @@ fn place(
     format!("{}in {queue:?}", id.unwrap_or_default())
 }
 
-fn assumption(behaviour: Behaviour, first: &Example) -> String {
+fn possible_cause(behaviour: Behaviour, first: &Example) -> String {
     let (assumed, allowed, advice) = match behaviour {
         Behaviour::ServerError => (
             "a request never fails",
             "AWS can answer any request with status 500 or 503",
-            "Leave the retries of the SDK on, or repeat failed requests yourself",
+            "Leave the retries of the SDK on, or repeat failed requests yourself; a library may also pass the error on",
         ),
         Behaviour::Duplicate => (
             "a response never has a message twice",
@@ -157,7 +197,7 @@ fn assumption(behaviour: Behaviour, first: &Example) -> String {
         Behaviour::FailedEntry | Behaviour::FailedPublish => (
             "status 200 means that all entries of a batch were accepted",
             "AWS can fail single entries",
-            "Send the entries in `Failed` again, unless they have `SenderFault`",
+            "Send the entries in `Failed` again, unless they have `SenderFault`; a library may also report them to its caller",
         ),
         Behaviour::Redelivery => (
             "a deleted message never returns",
@@ -166,8 +206,8 @@ fn assumption(behaviour: Behaviour, first: &Example) -> String {
         ),
         Behaviour::Reorder => (
             "messages arrive in the order in which they were sent",
-            "Standard queues keep it only most of the time",
-            "Use a FIFO queue, or put a version into each message; if a test compares lists, sort them",
+            "Standard queues keep the order only most of the time",
+            "Use a FIFO queue, or put a version into each message; if a test compares lists, sort them. With a redrive policy, an overtaken message has also lost one of its receives",
         ),
         Behaviour::DuplicateWebhook => (
             "an HTTP endpoint gets each message once",
@@ -181,7 +221,8 @@ fn assumption(behaviour: Behaviour, first: &Example) -> String {
         ),
     };
     format!(
-        "the application or its tests assume that {assumed}. The first case was {}. {allowed}. {advice}.",
+        "The first case was {}. {allowed}. The traffic does not show why the command failed. Check whether the \
+         application, or only a test, assumes that {assumed}. {advice}.",
         place(first)
     )
 }
@@ -189,32 +230,33 @@ fn assumption(behaviour: Behaviour, first: &Example) -> String {
 fn finding(
     Finding {
         kind,
-        is_proven,
         count,
         first,
+        is_proven,
     }: &Finding,
 ) -> String {
     let Example {
         queue, operation, ..
     } = first;
     match kind {
-        FindingKind::BatchIdsNotDistinct => format!(
-            "the application derives the ids of batch entries from the messages. A response held {} twice, so the whole \
-             {operation} was rejected. AWS allows duplicates in standard queues. Number the entries instead.",
+        FindingKind::BatchIdsNotDistinct if !is_proven => format!(
+            "warning: a response held {} twice, and the whole {operation} was rejected for equal ids, so its messages \
+             came again. Numbered entries avoid that.",
             place(first)
         ),
-        FindingKind::RequestNotRepeated if *is_proven => format!(
-            "the application does not repeat a request after status 503. A {operation} to {queue:?} failed, and nothing \
-             was sent there again. Leave the retries of the SDK on, or repeat failed requests yourself."
+        FindingKind::BatchIdsNotDistinct => format!(
+            "the application derives the ids of batch entries from the messages. A response held {} twice, so the whole \
+             {operation} was rejected, and not made up for. AWS allows duplicates in standard queues. Number the entries instead.",
+            place(first)
         ),
         FindingKind::RequestNotRepeated => format!(
             "warning: {} not repeated after status 503, the first a {operation} of {queue:?}. That is fine if the client \
-             was being stopped, or has sent the message again with another body.",
+             has told its caller, was being stopped, or has sent the message elsewhere or with another body.",
             counted(*count, "request was", "requests were")
         ),
         FindingKind::EntryNotRepeated => format!(
             "warning: {} not sent again, the first in a {operation} to {queue:?}. That loses messages, unless the code \
-             that called it was told.",
+             that called it was told, or the entry was sent again with another body.",
             counted(*count, "failed entry was", "failed entries were")
         ),
     }

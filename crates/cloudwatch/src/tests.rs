@@ -1,0 +1,65 @@
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use crate::question::{Invalid, Question};
+use crate::{Flow, Sample};
+
+fn statistics(period: u64, namespace: &str) -> Result<Question, Invalid> {
+    Question::statistics(&json!({
+        "Namespace": namespace, "MetricName": "NumberOfMessagesSent", "Period": period, "Statistics": ["Sum"],
+        "Dimensions": [{ "Name": "QueueName", "Value": "orders" }], "StartTime": 70, "EndTime": "1970-01-01T00:10:00Z",
+    }))
+}
+
+#[test]
+fn period_with_a_minute_that_was_not_counted_has_no_data_point() {
+    let Ok(Question::Statistics { series, .. }) = statistics(120, "AWS/SQS") else {
+        panic!("it is valid");
+    };
+    let sample = |(minute, sent): (u64, Option<u64>)| Sample {
+        start: 60 * minute,
+        depth: None,
+        flow: sent.map(|sent| Flow {
+            sent,
+            received: 0,
+            deleted: 0,
+        }),
+    };
+    // Minute 3 was not counted, and minute 6 is missing.
+    let minutes = [
+        (0, Some(9)),
+        (1, Some(1)),
+        (2, Some(2)),
+        (3, None),
+        (4, Some(4)),
+        (5, Some(5)),
+        (7, Some(7)),
+    ];
+    let samples = BTreeMap::from([(("orders".to_owned(), 60), minutes.map(sample).to_vec())]);
+    assert_eq!(
+        series.periods(&samples),
+        [(60, vec![1, 2]), (420, vec![7])].into()
+    );
+}
+
+#[test]
+fn other_namespace_is_unsupported_and_an_odd_period_is_invalid() {
+    assert!(matches!(
+        statistics(60, "AWS/S3"),
+        Err(Invalid::Unsupported(_))
+    ));
+    assert!(matches!(statistics(90, "AWS/SQS"), Err(Invalid::Value(_))));
+}
+
+#[test]
+fn call_with_a_metric_of_a_queue_is_not_left_to_another_emulator() {
+    let of_queue = json!({ "Id": "q", "MetricStat": { "Metric": { "Namespace": "AWS/SQS" } } });
+    let math = json!({ "Id": "e", "Expression": "2 * q" });
+    let ask = |queries| Question::data(&json!({ "MetricDataQueries": queries }));
+    assert!(matches!(ask(json!([math])), Err(Invalid::Unsupported(_))));
+    assert!(matches!(
+        ask(json!([math, of_queue])),
+        Err(Invalid::Value(_))
+    ));
+}

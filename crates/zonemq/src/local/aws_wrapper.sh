@@ -1,0 +1,20 @@
+#!/bin/sh
+# `aws` inside of `zonemq with`: calls that name no endpoint go to the temporary cluster, if it serves them.
+service='' is_value=''
+for word; do
+    case $word in
+    --endpoint-url | --endpoint-url=* | --endpoint) exec PROGRAM "$@" ;;
+    -*=*) ;;
+    --reg* | --pro* | --out* | --que* | --col* | --ca-* | --cli-*-timeout | --cli-*-format) is_value=yes ;;
+    -*) ;;
+    *) if [ -n "$is_value" ]; then is_value=''; else service=${service:-$word}; fi ;;
+    esac
+done
+case $service in
+sqs) url=$AWS_ENDPOINT_URL_SQS ;;
+sns) url=$AWS_ENDPOINT_URL_SNS ;;
+sts) url=$AWS_ENDPOINT_URL_STS ;;
+*) url=$AWS_ENDPOINT_URL ;;
+esac
+[ -z "$url" ] || [ "$url" != "$AWS_ENDPOINT_URL_SQS" ] || exec PROGRAM --endpoint-url "$url" "$@"
+exec PROGRAM "$@"
