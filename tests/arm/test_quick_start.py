@@ -11,7 +11,7 @@ from test_docs import README, Reader, blocks
 
 
 def test_three_nodes_start_pass_messages_and_stop(tmp_path: pathlib.Path) -> None:
-    start, _, exports, cli, *_ = blocks(README, "sh")
+    start, _, exports, *_ = blocks(README, "sh")
     _, up, down = start.splitlines()
     (snippet,) = blocks(README, "python")
     (tmp_path / "snippet.py").write_text(snippet)
@@ -19,8 +19,8 @@ def test_three_nodes_start_pass_messages_and_stop(tmp_path: pathlib.Path) -> Non
     try:
         told = reader.types(re.sub(r"\bup\b", "up --detach --port 0", up, count=1))
         (port,) = re.findall(r"AWS_ENDPOINT_URL_SQS=http://127.0.0.1:(\d+)", told)
-        exports = exports.replace("9324", port)
-        said = reader.types(f"{exports}python snippet.py\n{cli}")
-        assert said.count("one pair of shoes") == 2, said
+        exports = exports.replace("9879", port)
+        said = reader.types(f"{exports}python snippet.py")
+        assert "one pair of shoes" in said, said
     finally:
         reader.types(down)

@@ -1,4 +1,4 @@
-// The queues and topics of a small shop, for tests of how the console looks and for the picture of the README.
+// The queues and topics of a small shop, for tests of how the console looks and for the picture of the manual.
 
 const TOPIC = "arn:aws:sns:us-east-1:000000000000:order-events";
 
