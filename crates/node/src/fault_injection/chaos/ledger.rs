@@ -10,6 +10,10 @@ use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 
 /// Chaos leaves further queues and topics alone.
 const MAX_TARGETS: usize = 10_000;
+/// No further entry of a queue or topic fails while so many have not been sent again.
+const MAX_FAILED_ENTRIES: usize = 1_000;
+/// A client may repeat a failed entry with another body, and must then succeed. So this many batches pass after it.
+const SPARED_BATCHES: u8 = 5;
 /// Older deliveries are forgotten, so their deletes take effect.
 const MAX_DELIVERIES: usize = 100_000;
 /// A rejected batch is compared with the latest duplicates.
@@ -72,9 +76,11 @@ struct FailedRequest {
 #[derive(Debug, Default)]
 struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
-    /// The body of the entry that has failed last, until it is sent again. No other entry fails meanwhile: a client may
-    /// repeat it with another body, and must then succeed.
-    failed_entry: Option<(u64, Example)>,
+    /// The bodies of failed entries that have not been sent again.
+    failed_entries: BTreeSet<u64>,
+    first_failed_entry: Option<Example>,
+    /// The batches that still pass, unless all failed entries are sent again before.
+    spared_batches: u8,
     has_made_room: bool,
     was_poll_emptied: bool,
 }
@@ -93,13 +99,17 @@ impl Traffic {
                 count: 1,
                 first: failed.example.clone(),
             });
-        let entries = self.failed_entry.iter().map(|(_, example)| Finding {
-            kind: FindingKind::EntryNotRepeated,
-            // A library may have told its caller instead.
-            is_proven: false,
-            count: 1,
-            first: example.clone(),
-        });
+        let entries = self
+            .first_failed_entry
+            .iter()
+            .filter(|_| !self.failed_entries.is_empty())
+            .map(|first| Finding {
+                kind: FindingKind::EntryNotRepeated,
+                // A library may have told its caller instead.
+                is_proven: false,
+                count: self.failed_entries.len() as u64,
+                first: first.clone(),
+            });
         requests.chain(entries)
     }
 }
@@ -148,12 +158,15 @@ impl Ledger {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
-        let repeated_entry = traffic
-            .failed_entry
-            .take_if(|(body, _)| request.bodies.contains(body));
-        let last_has_failed = repeated_entry
-            .as_ref()
-            .is_some_and(|(body, _)| request.bodies.last() == Some(body));
+        let last_has_failed = request
+            .bodies
+            .last()
+            .is_some_and(|last| traffic.failed_entries.contains(last));
+        let entries = request
+            .bodies
+            .iter()
+            .filter(|body| traffic.failed_entries.remove(body))
+            .count();
         let mut is_repeat = false;
         if let Some(failed) = traffic
             .failed_requests
@@ -166,8 +179,8 @@ impl Ledger {
             failed.is_repeated = is_repeat;
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
-        if repeated_entry.is_some() {
-            self.counts(request.failing_entries()).repeated += 1;
+        if entries > 0 {
+            self.counts(request.failing_entries()).repeated += entries as u64;
         }
         last_has_failed
     }
@@ -189,15 +202,21 @@ impl Ledger {
         true
     }
 
-    /// Chooses the last entry of a batch to fail, unless an earlier one has not been sent again. Returns whether it has.
+    /// Chooses the last entry of a batch to fail, unless the batch is spared. Returns whether it has.
     pub(crate) fn fail_last_entry(&mut self, request: &Request) -> bool {
-        let traffic = self
-            .traffic(&request.target)
-            .filter(|it| it.failed_entry.is_none());
-        let Some((traffic, last)) = traffic.zip(request.bodies.last()) else {
+        let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) else {
             return false;
         };
-        traffic.failed_entry = Some((*last, request.example(None)));
+        let waiting = traffic.failed_entries.len();
+        if (waiting > 0 && traffic.spared_batches > 0) || waiting >= MAX_FAILED_ENTRIES {
+            traffic.spared_batches = traffic.spared_batches.saturating_sub(1);
+            return false;
+        }
+        traffic.spared_batches = SPARED_BATCHES;
+        traffic.failed_entries.insert(*last);
+        traffic
+            .first_failed_entry
+            .get_or_insert_with(|| request.example(None));
         true
     }
 
@@ -205,8 +224,10 @@ impl Ledger {
     pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_told: bool) {
         if was_told {
             self.acted(request.failing_entries(), request.example(None));
-        } else if let Some(traffic) = self.traffic(&request.target) {
-            traffic.failed_entry = None;
+        } else if let Some((traffic, last)) =
+            self.traffic(&request.target).zip(request.bodies.last())
+        {
+            traffic.failed_entries.remove(last);
         }
     }
 
@@ -395,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn entry_that_is_repeated_with_another_body_does_not_fail_again() {
+    fn entry_that_is_repeated_with_another_body_passes_and_later_ones_fail_again() {
         let mut ledger = Ledger::default();
         let mut fails = |bodies: &[u64]| {
             let batch = request("SendMessages", bodies);
@@ -403,6 +424,10 @@ mod tests {
         };
         let batches: [&[u64]; 5] = [&[1, 2], &[2], &[3, 4], &[44], &[444]];
         assert_eq!(batches.map(&mut fails), [true, false, true, false, false]);
+        assert_eq!(
+            [5, 6, 7, 8].map(|body| fails(&[body])),
+            [false, false, false, true]
+        );
     }
 
     #[test]
