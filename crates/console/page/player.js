@@ -170,7 +170,8 @@ export class Player {
     const drawPicture = this.recording.queueStory ? drawQueues : drawStage;
     drawPicture(this.svg, this.recording, this.pace, time);
     const told = this.moments.findLast((moment) => moment.at <= time);
-    say(this.words, told?.words ?? "");
+    const quiet = this.moments.length === 0 ? "This replay has no events." : "";
+    say(this.words, told?.words ?? quiet);
     this.slider.value = String(Math.round((this.at / this.pace.length) * 1000));
     say(this.clock, `${((time - this.pace.times[0]) / 1_000_000).toFixed(3)} s`);
   }
