@@ -1,5 +1,7 @@
 //! Validates the input of each operation.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -181,7 +183,7 @@ impl Question {
                 "The parameter MetricDataQueries must have 1 to {MAX_QUERIES} queries."
             )));
         }
-        let mut queries = Vec::new();
+        let (mut queries, mut ids) = (Vec::new(), BTreeSet::new());
         for query in given {
             if !query["Expression"].is_null() {
                 return Err(Invalid::Unsupported(
@@ -190,8 +192,14 @@ impl Question {
             }
             let form = &query["MetricStat"];
             let series = series(&form["Metric"], form, input)?;
+            let id = text(query, "Id")?;
+            if !ids.insert(id) {
+                return Err(Invalid::Value(format!(
+                    "Each query needs an Id of its own, but two have {id}."
+                )));
+            }
             let query_of = DataQuery {
-                id: text(query, "Id")?.to_owned(),
+                id: id.to_owned(),
                 label: query["Label"].as_str().unwrap_or(&series.name).to_owned(),
                 statistic: statistic(&form["Stat"])?,
                 series,

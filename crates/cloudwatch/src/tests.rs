@@ -63,3 +63,17 @@ fn call_with_a_metric_of_a_queue_is_not_left_to_another_emulator() {
         Err(Invalid::Value(_))
     ));
 }
+
+#[test]
+fn two_queries_with_the_same_id_are_rejected() {
+    let metric = json!({ "Namespace": "AWS/SQS", "MetricName": "NumberOfMessagesSent" });
+    let query =
+        |id| json!({ "Id": id, "MetricStat": { "Metric": metric, "Period": 60, "Stat": "Sum" } });
+    let ask = |ids: [&'static str; 2]| {
+        Question::data(
+            &json!({ "MetricDataQueries": ids.map(query), "StartTime": 0, "EndTime": 60 }),
+        )
+    };
+    assert!(ask(["a", "b"]).is_ok());
+    assert!(matches!(ask(["a", "a"]), Err(Invalid::Value(_))));
+}
