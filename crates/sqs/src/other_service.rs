@@ -11,7 +11,9 @@ use crate::protocol::query::write_text;
 use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
 
 const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
-                        endpoint for other services, for example with AWS_ENDPOINT_URL_S3.";
+                        endpoint for other services, for example with AWS_ENDPOINT_URL_S3, or start `zonemq with` or \
+                        `zonemq test` with --other-services URL.";
+const _: () = assert!(SENTENCE.len() < 256, "its length in CBOR has one byte");
 const CBOR_PROTOCOL: &str = "smithy-protocol";
 
 /// A request for a service that is not here.
