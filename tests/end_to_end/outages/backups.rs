@@ -10,10 +10,11 @@ use super::until_status_says;
 
 /// The nodes that `zonemq status` names, and the whole line.
 async fn advice(cluster: &TestCluster) -> (Vec<u64>, String) {
-    let printed = until_status_says(cluster, "A backup of ").await;
+    // While a replica is behind, it may say that no node can be spared.
+    let printed = until_status_says(cluster, "A backup of n").await;
     let line = printed
         .lines()
-        .find(|line| line.starts_with("A backup of "))
+        .find(|line| line.starts_with("A backup of n"))
         .expect("just seen");
     let nodes = line
         .split([' ', ','])

@@ -36,7 +36,7 @@ fn diagnosis(cluster: &TestCluster) -> Value {
     cluster.json(&["status"])["diagnosis"].take()
 }
 
-/// Runs the commands that `zonemq status` prints, until it has no advice left. Returns them.
+/// Runs the commands that `zonemq status` prints for nodes that never return, until it has no advice left. Returns them.
 async fn follow_advice(cluster: &TestCluster) -> Vec<String> {
     let mut commands = Vec::new();
     until("the cluster is whole", async || {
@@ -44,7 +44,8 @@ async fn follow_advice(cluster: &TestCluster) -> Vec<String> {
         let advice = printed
             .lines()
             .find(|line| line.starts_with("Start n"))
-            .unwrap_or_default();
+            .and_then(|line| line.split_once(" Only if "))
+            .map_or("", |(_, commands)| commands);
         let quoted = advice.split('`').skip(1).step_by(2);
         for command in quoted.filter(|it| *it != "zonemq node --join") {
             let mut words: Vec<&str> = command.split(' ').skip(1).collect();
