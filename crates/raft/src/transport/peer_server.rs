@@ -1,20 +1,19 @@
 //! Accepts connections of peers and serves their RPCs.
 
-use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, JoinSet, yield_now};
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 use zonemq_world::{Listener, Network, World};
 
 use crate::host::Host;
 use crate::log_throttle::LogThrottle;
+use crate::transport::accepted::{Accepted, Greeted};
 use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent};
 use crate::transport::handshake::{Greeting, GreetingError};
 use crate::transport::link_security::SecurityError;
@@ -53,8 +52,8 @@ impl ServerContext {
 
 impl PeerServer {
     /// Serves the groups of `host` on `listener`, with a limit on the number of connections. Forwarded client requests
-    /// are sent to `forwarded`, and requests for views to `inspections`. If there are too many connections, the oldest
-    /// one that has not sent a greeting is closed, so that peers always get through.
+    /// are sent to `forwarded`, and requests for views to `inspections`. If there are too many connections, one that
+    /// was replaced or has not sent a greeting is closed, so that peers always get through.
     pub fn start<W: World>(
         listener: <W::Network as Network>::Listener,
         host: &Host,
@@ -83,7 +82,7 @@ where
     L::Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let mut connections = JoinSet::new();
-    let mut pending = PendingHandshakes::default();
+    let mut open = Accepted::default();
     loop {
         tokio::select! {
             accepted = listener.accept(), if connections.len() <= most_connections => match accepted {
@@ -96,9 +95,9 @@ where
                             tracing::debug!(%address, %error, "the connection of a peer ended");
                         }
                     });
-                    pending.add(task, has_greeted);
+                    open.add(task, has_greeted);
                     if connections.len() > most_connections {
-                        pending.end_oldest();
+                        open.end_one();
                     }
                 }
                 Err(error) => {
@@ -112,33 +111,10 @@ where
     }
 }
 
-/// Set once a peer has identified itself.
-type Greeted = Arc<AtomicBool>;
-
-/// Connections without a greeting so far, the oldest first.
-#[derive(Debug, Default)]
-struct PendingHandshakes(VecDeque<(AbortHandle, Greeted)>);
-
-impl PendingHandshakes {
-    fn add(&mut self, task: AbortHandle, greeted: Greeted) {
-        let is_pending = |(task, greeted): &(AbortHandle, Greeted)| {
-            !task.is_finished() && !greeted.load(Ordering::Relaxed)
-        };
-        self.0.retain(is_pending);
-        self.0.push_back((task, greeted));
-    }
-
-    fn end_oldest(&mut self) {
-        if let Some((task, _)) = self.0.pop_front() {
-            task.abort();
-        }
-    }
-}
-
 async fn serve_connection<S>(
     stream: S,
     server: &ServerContext,
-    greeted: &AtomicBool,
+    greeted: &OnceLock<NodeId>,
 ) -> io::Result<()>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -196,7 +172,7 @@ where
             return Err(io::Error::other(reason));
         }
     };
-    greeted.store(true, Ordering::Relaxed);
+    greeted.get_or_init(|| greeting.from);
     let known_at = match &greeting.at {
         Some(at) => server.peers.heard_at(greeting.from, at),
         None => Ok(None),
