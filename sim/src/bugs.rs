@@ -150,7 +150,6 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::EmptyReplyRepeated => "groups dead-letter-poll",
         Bug::PollWithoutEnd
         | Bug::HomeForwardsLetters
-        | Bug::OwnerNotAwaited
         | Bug::UnheardPartitionSkipped
         | Bug::AcknowledgementRepeated => "applications",
         Bug::DelayedGroupPassedOn
@@ -159,6 +158,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::PartitionStartsAtZero
         | Bug::HomeKeepsReceivers
         | Bug::WaitNotRenewed
+        | Bug::OwnerNotAwaited
         | Bug::NameReusedEarly
         | Bug::QueueIdIgnored => "groups spread-queues",
         Bug::LeadershipNotConfirmed => "play stale-read --without confirm-leadership",

@@ -1,5 +1,6 @@
 //! The moments in the life of a spread queue that random runs hardly reach: receivers that wait while it is spread, a
-//! hand-over that takes minutes, a node that remembers a deleted queue, and the loss of a group.
+//! hand-over that takes minutes, a publish while its home is slow, a node that remembers a deleted queue, and the loss of a
+//! group.
 
 use std::time::Duration;
 
@@ -30,6 +31,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         .context("long poll")
         .and_then(|()| group_stalled(&mut operator, &standard).context("group stalled"))
         .and_then(|()| fifo.hand_over(&mut operator).context("hand-over"))
+        .and_then(|()| fifo.slow_home(&mut operator).context("slow home"))
         .and_then(|()| {
             fifo.name_used_again(&mut operator)
                 .context("name used again")
@@ -86,14 +88,7 @@ fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     let receive = |host| operator.begin(host, sqs("ReceiveMessage", queue, input.clone()));
     let mut receivers: Vec<Pending> = operator.hosts_of(OTHER).into_iter().map(receive).collect();
     operator.pass(SECOND)?;
-    let set_delay = |operator: &Operator, delay| {
-        for host in operator.hosts_of(HOME) {
-            operator
-                .disk(host)
-                .set_faults(|faults| faults.delay = delay);
-        }
-    };
-    set_delay(operator, 2 * SECOND);
+    delay_disks_of_home(operator, 2 * SECOND);
     let send = || sqs("SendMessage", queue, json!({"MessageBody": "m"}));
     let _stalled_send = operator.begin(stalled, send());
     operator.pass(SECOND)?;
@@ -107,13 +102,21 @@ fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
         "{} of three receivers wait beside two messages",
         receivers.len()
     );
-    set_delay(operator, Duration::ZERO);
+    delay_disks_of_home(operator, Duration::ZERO);
     let last = operator.finish(receivers.remove(0))??;
     ensure!(
         last["Messages"][0].is_object(),
         "the last receiver got nothing"
     );
     operator.pass(2 * SECOND)
+}
+
+fn delay_disks_of_home(operator: &Operator, delay: Duration) {
+    for host in operator.hosts_of(HOME) {
+        operator
+            .disk(host)
+            .set_faults(|faults| faults.delay = delay);
+    }
 }
 
 /// While one group has no majority, the other partition takes sends within five seconds, and serves them.
@@ -218,6 +221,25 @@ impl Fifo {
         self.send(operator, "fifth")?;
         advance_clock(operator, 31)?;
         self.expect(operator, &["fourth", "fifth"])
+    }
+
+    /// A send does not overtake a publish, although the home is too slow to pass anything on before that is answered.
+    fn slow_home(&self, operator: &mut Operator) -> anyhow::Result<()> {
+        let topic = operator.name_in(OTHER)? + ".fifo";
+        let publish = operator.subscribe(&topic, &self.queue)?;
+        let near_owner = operator.hosts_of(OTHER)[0];
+        let contact = std::mem::replace(&mut operator.contact, near_owner);
+        delay_disks_of_home(operator, 2 * SECOND);
+        operator.sns(&format!(
+            "{publish}&MessageGroupId={}&MessageDeduplicationId=p&Message=published",
+            self.group
+        ))?;
+        self.send(operator, "sent")?;
+        delay_disks_of_home(operator, Duration::ZERO);
+        operator.contact = contact;
+        operator.pass(5 * SECOND)?;
+        advance_clock(operator, 31)?;
+        self.expect(operator, &["published", "sent"])
     }
 
     /// A node that knows only the deleted queue, whose hand-over has ended, must not bypass that of the new one.
