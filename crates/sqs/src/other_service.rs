@@ -13,7 +13,6 @@ use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
 const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
                         endpoint for other services, for example with AWS_ENDPOINT_URL_S3, or start `zonemq with` or \
                         `zonemq test` with --other-services URL.";
-const _: () = assert!(SENTENCE.len() < 256, "its length in CBOR has one byte");
 const CBOR_PROTOCOL: &str = "smithy-protocol";
 
 /// A request for a service that is not here.
@@ -65,38 +64,22 @@ impl OtherService {
     /// The refusal.
     pub fn into_response(self, request_id: &str) -> Response<Bytes> {
         let OtherService(form) = self;
-        let code = form.code();
-        let mut error = String::new();
-        write_text(&mut error, "Code", code);
-        write_text(&mut error, "Message", SENTENCE);
-        let xml = |document: String| ("text/xml", document.into_bytes());
-        let (media_type, body) = match form {
-            ErrorForm::Json => {
-                let body = json!({ "__type": code, "message": SENTENCE, "Message": SENTENCE });
-                ("application/json", body.to_string().into_bytes())
-            }
-            ErrorForm::Cbor => ("application/cbor", cbor(code)),
-            ErrorForm::Query => xml(format!(
-                "<ErrorResponse><Error><Type>Sender</Type>{error}</Error></ErrorResponse>"
-            )),
-            ErrorForm::Ec2 => xml(format!(
-                "<Response><Errors><Error>{error}</Error></Errors></Response>"
-            )),
-            ErrorForm::S3 => xml(format!("<Error>{error}</Error>")),
-        };
-        let mut response = Response::new(body.into());
-        *response.status_mut() = StatusCode::BAD_REQUEST;
-        response.extensions_mut().insert(OutcomeCode(code));
-        let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
-        headers.insert("x-amzn-errortype", HeaderValue::from_static(code));
-        if let ErrorForm::Cbor = form {
-            headers.insert(CBOR_PROTOCOL, HeaderValue::from_static("rpc-v2-cbor"));
-        }
+        let mut response = form.response(StatusCode::BAD_REQUEST, form.code(), SENTENCE);
         if let Ok(request_id) = HeaderValue::from_str(request_id) {
-            headers.insert(REQUEST_ID, request_id);
+            response.headers_mut().insert(REQUEST_ID, request_id);
         }
         response
+    }
+
+    /// Any other error for a request with these headers. If they name no service, it is taken for S3.
+    pub fn error(
+        head: &Request<Bytes>,
+        status: StatusCode,
+        code: &'static str,
+        message: &str,
+    ) -> Response<Bytes> {
+        let form = ErrorForm::of(head).unwrap_or(ErrorForm::S3);
+        form.response(status, code, message)
     }
 }
 
@@ -122,6 +105,37 @@ impl ErrorForm {
         })
     }
 
+    fn response(self, status: StatusCode, code: &'static str, message: &str) -> Response<Bytes> {
+        let mut error = String::new();
+        write_text(&mut error, "Code", code);
+        write_text(&mut error, "Message", message);
+        let xml = |document: String| ("text/xml", document.into_bytes());
+        let (media_type, body) = match self {
+            ErrorForm::Json => {
+                let body = json!({ "__type": code, "message": message, "Message": message });
+                ("application/json", body.to_string().into_bytes())
+            }
+            ErrorForm::Cbor => ("application/cbor", cbor(code, message)),
+            ErrorForm::Query => xml(format!(
+                "<ErrorResponse><Error><Type>Sender</Type>{error}</Error></ErrorResponse>"
+            )),
+            ErrorForm::Ec2 => xml(format!(
+                "<Response><Errors><Error>{error}</Error></Errors></Response>"
+            )),
+            ErrorForm::S3 => xml(format!("<Error>{error}</Error>")),
+        };
+        let mut response = Response::new(body.into());
+        *response.status_mut() = status;
+        response.extensions_mut().insert(OutcomeCode(code));
+        let headers = response.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+        headers.insert("x-amzn-errortype", HeaderValue::from_static(code));
+        if let ErrorForm::Cbor = self {
+            headers.insert(CBOR_PROTOCOL, HeaderValue::from_static("rpc-v2-cbor"));
+        }
+        response
+    }
+
     fn code(self) -> &'static str {
         match self {
             ErrorForm::Json | ErrorForm::Cbor => "UnknownOperationException",
@@ -131,14 +145,15 @@ impl ErrorForm {
     }
 }
 
-/// A map of two entries, whose keys and values are texts with a length of one byte (RFC 8949).
-fn cbor(code: &str) -> Vec<u8> {
+/// A map of two entries, whose keys and values are texts with a length of two bytes (RFC 8949).
+fn cbor(code: &str, message: &str) -> Vec<u8> {
     const MAP_OF_TWO: u8 = 0xa2;
-    const SHORT_TEXT: u8 = 0x78;
+    const TEXT: u8 = 0x79;
     let mut bytes = vec![MAP_OF_TWO];
-    for text in ["__type", code, "message", SENTENCE] {
-        let length = u8::try_from(text.len()).expect("the texts are short constants");
-        bytes.extend([SHORT_TEXT, length]);
+    for text in ["__type", code, "message", message] {
+        let text = &text[..text.floor_char_boundary(u16::MAX.into())];
+        bytes.push(TEXT);
+        bytes.extend(u16::try_from(text.len()).unwrap_or(u16::MAX).to_be_bytes());
         bytes.extend(text.as_bytes());
     }
     bytes

@@ -5,6 +5,7 @@ import http.server
 import json
 import os
 import pathlib
+import socket
 import subprocess
 import sys
 import threading
@@ -106,6 +107,21 @@ def test_a_request_cannot_choose_the_target_or_skip_the_checks_of_host_and_origi
     assert put(address, "/bucket/key", Origin="http://other.example") == 403
     assert put(address, f"http://{address}/bucket/key") == 307
     assert [path for path, *_ in seen] == ["/bucket/key"]
+
+
+@pytest.mark.parametrize(
+    ("service", "call"),
+    [("s3", "list_buckets"), ("dynamodb", "list_tables"), ("iam", "list_users")],
+)
+def test_an_sdk_shows_why_the_emulator_cannot_be_reached(service, call):
+    script = f"import boto3; boto3.client('{service}').{call}()"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        emulator = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        command = [ZONEMQ, "with", "--other-services", emulator, "--", sys.executable, "-c", script]
+        env = OWN | {"AWS_MAX_ATTEMPTS": "1"}
+        done = subprocess.run(command, env=env, check=False, capture_output=True, text=True)
+    assert "ClientError" in done.stderr and "cannot reach the emulator" in done.stderr, done.stderr
 
 
 def test_only_what_zonemq_lacks_of_cloudwatch_is_passed_on(shared):

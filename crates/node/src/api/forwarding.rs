@@ -9,7 +9,6 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::header::{CONNECTION, HeaderName, PROXY_AUTHORIZATION, TE, UPGRADE};
 use axum::http::{HeaderMap, Request, Response, StatusCode};
-use axum::response::IntoResponse;
 use bytes::Bytes;
 use hyper::client::conn::http1::Builder;
 use hyper_util::rt::TokioIo;
@@ -28,12 +27,17 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Unserved(pub(crate) Request<Bytes>);
 
-/// Whether the headers of a request show that it is for another service. A bucket may be called `health`.
-pub(crate) fn is_for_other_service<B>(request: &Request<B>) -> bool {
+fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
     let mut head = Request::new(Bytes::new());
     head.method_mut().clone_from(request.method());
     head.uri_mut().clone_from(request.uri());
     head.headers_mut().clone_from(request.headers());
+    head
+}
+
+/// Whether the headers of a request show that it is for another service. A bucket may be called `health`.
+pub(crate) fn is_for_other_service<B>(request: &Request<B>) -> bool {
+    let head = head_of(request);
     OtherService::is_certain(&head)
         && (OtherService::is_signed(&head) || !is_own_path(head.uri().path()))
 }
@@ -57,9 +61,13 @@ impl<'a> Forwarding<'a> {
         })
     }
 
-    /// Returns the response of the other emulator, or the reason why there is none.
+    /// Returns the response of the other emulator, or the reason why there is none in a form that SDKs show.
     pub(crate) async fn forward(&self, caller: IpAddr, request: Request<Body>) -> Response<Body> {
-        let refused = |why: String| (StatusCode::FORBIDDEN, why).into_response();
+        let head = head_of(&request);
+        let error = |status, code, why: String| {
+            OtherService::error(&head, status, code, &why).map(Body::from)
+        };
+        let refused = |why| error(StatusCode::FORBIDDEN, "AccessDenied", why);
         if let Err(error) = self.origin_check.check(request.uri(), request.headers()) {
             return refused(error.to_string());
         }
@@ -74,7 +82,7 @@ impl<'a> Forwarding<'a> {
                 "zonemq cannot reach the emulator of other services at {}: {why}",
                 self.to.address
             );
-            (StatusCode::BAD_GATEWAY, why).into_response()
+            error(StatusCode::BAD_GATEWAY, "BadGateway", why)
         })
     }
 

@@ -58,7 +58,11 @@ impl SdkEnvironment {
         let mut environment = SdkEnvironment::of(folder, cluster, address)?;
         if let Some(other) = &cluster.other_services.other_services {
             let given = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
-            if given.is_empty() || given.trim_end_matches('/') == format!("http://{other}") {
+            let server = |url: &str| {
+                url.trim_end_matches('/')
+                    .replace("//localhost:", "//127.0.0.1:")
+            };
+            if given.is_empty() || server(&given) == server(&format!("http://{other}")) {
                 environment.set("AWS_ENDPOINT_URL", cluster.endpoint(address));
             }
         }
