@@ -190,6 +190,12 @@ impl Question {
                     "zonemq has no metric math: ask for each metric with MetricStat.".to_owned(),
                 ));
             }
+            if !query["AccountId"].is_null() {
+                return Err(Invalid::Unsupported(
+                    "zonemq answers only for the account of the caller: leave out AccountId."
+                        .to_owned(),
+                ));
+            }
             let form = &query["MetricStat"];
             let series = series(&form["Metric"], form, input)?;
             let id = text(query, "Id")?;
