@@ -143,3 +143,74 @@ assert last == set("ab")
 def test_a_consumer_sees_the_last_attempt_that_a_redrive_policy_gives_it(chaos):
     code, verdicts, _ = chaos("--chaos=reorder", sys.executable, "-c", LAST_ATTEMPT)
     assert (code, verdicts) == (0, {"reorder": "passed"})
+
+
+BATCH_AND_FAULT = """
+import boto3, subprocess, sys
+sqs = boto3.client("sqs")
+url = sqs.create_queue(QueueName="q")["QueueUrl"]
+sent = sqs.send_message_batch(QueueUrl=url, Entries=[{"Id": "a", "MessageBody": "a"}])
+subprocess.run(sys.argv[1:], check=True)
+assert not sent.get("Failed")
+"""
+
+
+@pytest.mark.parametrize(
+    ("fault", "remark"),
+    [
+        ("kill n1 --no-watch", "a node was stopped, and its counts are lost"),
+        ("restart n1 --no-watch", "a node was stopped, and its counts are lost"),
+        ("heal", "the command has switched chaos off"),
+    ],
+)
+def test_a_command_that_injects_faults_itself_is_still_judged(chaos, fault, remark):
+    command = [sys.executable, "-c", BATCH_AND_FAULT, os.environ["ZONEMQ_BIN"], "fault"]
+    code, verdicts, text = chaos("--chaos=failed-entry,reorder", *command, *fault.split())
+    assert (code, verdicts["failed-entry"]) == (1, "FAILED") and remark in text
+
+
+DELETE_AT_ANOTHER_NODE = """
+import boto3, json, os, urllib.request
+status = json.load(urllib.request.urlopen(os.environ["AWS_ENDPOINT_URL_SQS"] + "/admin/status"))
+sqs = boto3.client("sqs")
+other = boto3.client("sqs", endpoint_url="http://" + status["members"][1]["api"])
+url = sqs.create_queue(QueueName="q")["QueueUrl"]
+sqs.send_message(QueueUrl=url, MessageBody="m")
+got = sqs.receive_message(QueueUrl=url, MaxNumberOfMessages=10)["Messages"]
+entries = [{"Id": it["MessageId"], "ReceiptHandle": it["ReceiptHandle"]} for it in got]
+try:
+    sqs.delete_message_batch(QueueUrl=url, Entries=entries)
+except sqs.exceptions.BatchEntryIdsNotDistinct:
+    other.delete_message(QueueUrl=url, ReceiptHandle=got[0]["ReceiptHandle"])
+"""
+
+
+def test_a_rejected_batch_that_is_made_up_for_at_another_node_is_no_mistake(chaos):
+    command = [sys.executable, "-c", DELETE_AT_ANOTHER_NODE]
+    code, verdicts, text = chaos("--chaos=duplicate --zones a,b,c", *command)
+    assert (code, verdicts) == (0, {"duplicate": "passed"}) and "rejected for equal ids" in text
+
+
+ENDPOINT_FOR_ONE_CALL = """
+import boto3, http.server, json
+sns = boto3.client("sns")
+class Endpoint(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if "Token" in body:
+            sns.confirm_subscription(TopicArn=body["TopicArn"], Token=body["Token"])
+        self.send_response(200)
+        self.end_headers()
+with http.server.HTTPServer(("127.0.0.1", 0), Endpoint) as server:
+    topic = sns.create_topic(Name="t")["TopicArn"]
+    url = f"http://127.0.0.1:{server.server_port}/"
+    sns.subscribe(TopicArn=topic, Protocol="http", Endpoint=url)
+    server.handle_request()
+    sns.publish(TopicArn=topic, Message="m")
+    server.handle_request()
+"""
+
+
+def test_an_endpoint_that_is_gone_before_the_second_call_is_untested(chaos):
+    result = chaos("--chaos=duplicate-webhook", sys.executable, "-c", ENDPOINT_FOR_ONE_CALL)
+    assert result[:2] == (0, {"duplicate-webhook": "untested"})

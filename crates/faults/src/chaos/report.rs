@@ -27,8 +27,8 @@ pub struct Counts {
     pub chances: u64,
     /// Requests, entries or messages that it has changed.
     pub acted: u64,
-    /// Of these, the failed requests and entries that were sent again, and the deleted messages that were received
-    /// again.
+    /// Of these, the failed requests and entries that were sent again, the deleted messages that were received
+    /// again, and the second calls that an HTTP endpoint has answered.
     pub repeated: u64,
     /// The first one that it has changed.
     pub first: Option<Example>,

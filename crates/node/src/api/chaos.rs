@@ -131,16 +131,16 @@ impl Chaos {
             }
             return Some(executed);
         };
-        let (behaviour, last_has_failed) = {
+        let (behaviour, has_failed) = {
             let mut state = self.locked();
             unmark_copies(command, &mut state.ledger);
             let behaviour = state.behaviour_of(&request.target.name);
             state.ledger.counts(Behaviour::ServerError).chances += 1;
-            let last_has_failed = state.ledger.observe(&request);
+            let has_failed = state.ledger.observe(&request);
             if behaviour == Some(Behaviour::ServerError) && state.ledger.fail_request(&request) {
                 return None;
             }
-            (behaviour, last_has_failed)
+            (behaviour, has_failed)
         };
         let call = Call {
             chaos: self,
@@ -151,7 +151,7 @@ impl Chaos {
         };
         Some(match &*command {
             Command::SendMessages { .. } | Command::Publish { .. }
-                if operation.ends_with("Batch") && !last_has_failed =>
+                if operation.ends_with("Batch") && !has_failed =>
             {
                 call.batch(command).await
             }

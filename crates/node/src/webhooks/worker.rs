@@ -62,6 +62,8 @@ struct DeliverySettings {
 struct Refusal {
     why: String,
     kind: RefusalKind,
+    /// Whether the server has responded.
+    is_response: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -341,7 +343,10 @@ impl Worker {
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
             {
                 // The message is delivered, whatever the endpoint says now.
-                let _ = Box::pin(self.post(server, again)).await;
+                let refusal = Box::pin(self.post(server, again)).await.err();
+                if refusal.is_none_or(|it| it.is_response) {
+                    chaos.webhook_answered_again();
+                }
             }
             let is_overloaded = |it: &Refusal| it.kind == RefusalKind::Overloaded;
             permit.learn(if refusal.as_ref().is_some_and(is_overloaded) {
@@ -351,7 +356,7 @@ impl Worker {
             });
             // The next message need not wait for the delete.
             drop(permit);
-            if let Some(Refusal { why, kind }) = refusal {
+            if let Some(Refusal { why, kind, .. }) = refusal {
                 self.log_failure(server, "did not take a message", &why);
                 let tries = received.message.receive_count;
                 let delay = policy.delay_after(tries);
@@ -408,7 +413,13 @@ impl Worker {
     }
 
     async fn post(&self, server: &HttpEndpoint, request: Request<Bytes>) -> Result<(), Refusal> {
-        let refused = |kind| move |why| Refusal { why, kind };
+        let refused = |kind| {
+            move |why| Refusal {
+                why,
+                kind,
+                is_response: false,
+            }
+        };
         let found = Server::find(&self.node, &server.url).await;
         let found = found.map_err(|error| refused(RefusalKind::ForNow)(error.to_string()))?;
         let WebhookContext { world, config, .. } = self.node.as_ref();
@@ -420,9 +431,11 @@ impl Worker {
         if status.is_success() {
             return Ok(());
         }
-        Err(refused(RefusalKind::of(status))(format!(
-            "it answers {status}"
-        )))
+        Err(Refusal {
+            why: format!("it answers {status}"),
+            kind: RefusalKind::of(status),
+            is_response: true,
+        })
     }
 
     fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {

@@ -3,6 +3,7 @@
 use ::http::Method;
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use zonemq_admin::responses::FaultList;
 use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_faults::{Effect, Fault};
 
@@ -66,14 +67,34 @@ pub(crate) async fn switch_on(
     Ok(())
 }
 
-/// The reports of all nodes that respond, together. A test may have stopped some.
-pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> Report {
-    let (client, mut all) = (local_client(folder), Report::default());
+/// The reports of all nodes that respond, together, and whether all do. A test may have stopped some.
+pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, bool) {
+    let (client, mut reports) = (local_client(folder), Vec::new());
     for node in &cluster.nodes {
         let response = client.get(&http::url(node.api, "/admin/chaos")).await;
-        if let Ok(report) = response.and_then(|response| response.json::<Report>()) {
-            all.merge(report);
-        }
+        reports.extend(response.and_then(|response| response.json::<Report>()).ok());
     }
-    all
+    let is_whole = reports.len() == cluster.nodes.len();
+    // A node can prove a mistake only if the client cannot have made up for it at another one.
+    let is_proof = is_whole && reports.iter().filter(|it| it.requests > 0).count() <= 1;
+    let mut all = Report::default();
+    for mut report in reports {
+        for finding in &mut report.findings {
+            finding.is_proven &= is_proof;
+        }
+        all.merge(report);
+    }
+    (all, is_whole)
+}
+
+/// Whether the first node says that no behaviour is on.
+pub(crate) async fn is_off(folder: &DataFolder, cluster: &Cluster) -> bool {
+    let url = http::url(cluster.first_address(), "/admin/faults");
+    let response = local_client(folder).get(&url).await;
+    response
+        .and_then(|it| it.json::<FaultList>())
+        .is_ok_and(|list| {
+            let mut effects = list.faults.iter().flat_map(|fault| &fault.effects);
+            !effects.any(|effect| matches!(effect, Effect::Chaos { .. }))
+        })
 }

@@ -14,6 +14,8 @@ const MAX_TARGETS: usize = 10_000;
 const MAX_FAILED_ENTRIES: usize = 1_000;
 /// A client may repeat a failed entry with another body, and must then succeed. So this many batches pass after it.
 const SPARED_BATCHES: u8 = 5;
+/// The same if an earlier entry is missing too: other senders may have used up the batches before the retry.
+const MORE_SPARED_BATCHES: u8 = 20;
 /// Older deliveries are forgotten, so their deletes take effect.
 const MAX_DELIVERIES: usize = 100_000;
 /// A rejected batch is compared with the latest duplicates.
@@ -78,6 +80,8 @@ struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
     /// The bodies of failed entries that have not been sent again.
     failed_entries: BTreeSet<u64>,
+    /// These do not fail a second time: nothing tells a retry from the equal body of another sender.
+    repeated_entries: BTreeSet<u64>,
     first_failed_entry: Option<Example>,
     /// The batches that still pass, unless all failed entries are sent again before.
     spared_batches: u8,
@@ -153,20 +157,22 @@ impl Ledger {
         has_room.then(|| self.targets.entry(target.clone()).or_default())
     }
 
-    /// Notes which failures a request repeats. Returns whether its last message has just failed.
+    /// Notes which failures a request repeats. Returns whether one of its messages has failed before.
     pub(crate) fn observe(&mut self, request: &Request) -> bool {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
-        let last_has_failed = request
-            .bodies
-            .last()
-            .is_some_and(|last| traffic.failed_entries.contains(last));
-        let entries = request
-            .bodies
-            .iter()
-            .filter(|body| traffic.failed_entries.remove(body))
-            .count();
+        let (mut entries, mut has_failed) = (0, false);
+        for body in &request.bodies {
+            if traffic.failed_entries.remove(body) {
+                entries += 1;
+                if traffic.repeated_entries.len() == MAX_FAILED_ENTRIES {
+                    traffic.repeated_entries.pop_first();
+                }
+                traffic.repeated_entries.insert(*body);
+            }
+            has_failed |= traffic.repeated_entries.contains(body);
+        }
         let mut is_repeat = false;
         if let Some(failed) = traffic
             .failed_requests
@@ -180,9 +186,9 @@ impl Ledger {
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
         if entries > 0 {
-            self.counts(request.failing_entries()).repeated += entries as u64;
+            self.counts(request.failing_entries()).repeated += entries;
         }
-        last_has_failed
+        has_failed
     }
 
     /// Fails the first request of its kind, because SDKs pause before each retry. Returns whether it has.
@@ -212,7 +218,10 @@ impl Ledger {
             traffic.spared_batches = traffic.spared_batches.saturating_sub(1);
             return false;
         }
-        traffic.spared_batches = SPARED_BATCHES;
+        traffic.spared_batches = match waiting {
+            0 => SPARED_BATCHES,
+            _ => MORE_SPARED_BATCHES,
+        };
         traffic.failed_entries.insert(*last);
         traffic
             .first_failed_entry
@@ -379,90 +388,4 @@ impl Ledger {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn request(command: &'static str, bodies: &[u64]) -> Request {
-        let target = Target {
-            is_topic: false,
-            account: String::new(),
-            name: "orders".to_owned(),
-        };
-        Request {
-            target,
-            command,
-            operation: command,
-            bodies: bodies.to_vec(),
-        }
-    }
-
-    fn proofs(ledger: &Ledger) -> Vec<bool> {
-        ledger
-            .report()
-            .findings
-            .iter()
-            .map(|finding| finding.is_proven)
-            .collect()
-    }
-
-    #[test]
-    fn request_that_is_not_repeated_is_no_proven_mistake() {
-        let mut ledger = Ledger::default();
-        assert!(ledger.fail_request(&request("SendMessages", &[1])));
-        ledger.observe(&request("SendMessages", &[2]));
-        assert_eq!(proofs(&ledger), [false]);
-        ledger.observe(&request("SendMessages", &[3, 1]));
-        assert!(proofs(&ledger).is_empty());
-    }
-
-    #[test]
-    fn entry_that_is_repeated_with_another_body_passes_and_later_ones_fail_again() {
-        let mut ledger = Ledger::default();
-        let mut fails = |bodies: &[u64]| {
-            let batch = request("SendMessages", bodies);
-            !ledger.observe(&batch) && ledger.fail_last_entry(&batch)
-        };
-        let batches: [&[u64]; 5] = [&[1, 2], &[2], &[3, 4], &[44], &[444]];
-        assert_eq!(batches.map(&mut fails), [true, false, true, false, false]);
-        assert_eq!(
-            [5, 6, 7, 8].map(|body| fails(&[body])),
-            [false, false, false, true]
-        );
-    }
-
-    #[test]
-    fn deleted_queue_keeps_its_findings_and_its_successor_fails_again() {
-        let (mut ledger, send) = (Ledger::default(), request("SendMessages", &[1]));
-        assert_eq!(
-            [ledger.fail_request(&send), ledger.fail_request(&send)],
-            [true, false]
-        );
-        ledger.forget(|target| target.name == "orders");
-        assert!(ledger.fail_request(&send));
-        ledger.observe(&send);
-        assert_eq!(proofs(&ledger), [false]);
-    }
-
-    #[test]
-    fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_made_up_for() {
-        let handles = [1, 2].map(|receive_count| ReceiptHandle {
-            queue: QueueId(1),
-            message: MessageKey(1),
-            receive_count,
-            token: 0,
-        });
-        let mut ledger = Ledger::default();
-        ledger.duplicated(handles, request("ReceiveMessages", &[]).example(None));
-        ledger.rejected_batch("DeleteMessageBatch", &format!("{0} {0}", handles[0]));
-        assert!(proofs(&ledger).is_empty());
-        ledger.rejected_batch(
-            "DeleteMessageBatch",
-            &format!("{} {}", handles[1], handles[0]),
-        );
-        assert_eq!(proofs(&ledger), [true]);
-        ledger.used(&handles[1]);
-        assert_eq!(proofs(&ledger), [false]);
-        ledger.used(&handles[0]);
-        assert!(proofs(&ledger).is_empty());
-    }
-}
+mod tests;

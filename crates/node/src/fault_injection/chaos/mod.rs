@@ -85,4 +85,12 @@ impl Chaos {
         }
         repeats
     }
+
+    /// Notes that the second call has reached its endpoint.
+    pub(crate) fn webhook_answered_again(&self) {
+        self.locked()
+            .ledger
+            .counts(Behaviour::DuplicateWebhook)
+            .repeated += 1;
+    }
 }

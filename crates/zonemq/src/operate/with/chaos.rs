@@ -74,7 +74,7 @@ pub(super) async fn run_all(runner: Runner, series: Series) -> Result<ExitCode, 
         let _ = std::io::copy(&mut output, &mut std::io::stdout());
         return Ok(plain.code.unwrap_or(1).into());
     }
-    if plain.report.requests == 0 {
+    if plain.is_report_whole && plain.report.requests == 0 {
         return Err(anyhow!(
             "no request of the command reached the cluster, so chaos can test nothing. Its clients may be mocked, or \
              have an endpoint of their own: remove that, or serve it with --port"
@@ -84,7 +84,7 @@ pub(super) async fn run_all(runner: Runner, series: Series) -> Result<ExitCode, 
     runs.limit = plain.took * TIME_FACTOR + Duration::from_mins(1);
     let (mut explanations, mut is_bad, mut keeps_output) = (Vec::new(), false, false);
     for behaviour in series.behaviours {
-        if plain.report.counts(behaviour).chances == 0 {
+        if plain.is_report_whole && plain.report.counts(behaviour).chances == 0 {
             print_line!("{}", verdicts::skipped_line(behaviour));
             is_bad |= series.fails_untested && series.are_named;
             continue;

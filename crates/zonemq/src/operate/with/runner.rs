@@ -67,6 +67,10 @@ pub(super) struct Run {
     pub(super) code: Option<u8>,
     pub(super) took: Duration,
     pub(super) report: Report,
+    /// Whether the report has all requests. A node that the command has stopped or restarted loses its counts.
+    pub(super) is_report_whole: bool,
+    /// Whether the command has ended the behaviour, for example with `zonemq fault heal`.
+    pub(super) was_switched_off: bool,
 }
 
 impl Run {
@@ -124,13 +128,24 @@ impl Runner {
             if let Some(behaviour) = behaviour {
                 chaos::switch_on(&folder, &cluster, behaviour).await?;
             }
+            let processes = || -> anyhow::Result<Vec<Pid>> {
+                let living = folder.living(&cluster.nodes)?;
+                Ok(living.into_iter().map(|(_, pid)| pid).collect())
+            };
             // Init scripts have made requests as well.
-            let before = chaos::report(&folder, &cluster).await.requests;
-            let began = Instant::now();
+            let before = chaos::report(&folder, &cluster).await.0.requests;
+            let (first_processes, began) = (processes()?, Instant::now());
             let code = self.run_command(&folder, &cluster, unattended).await?;
-            let (took, mut report) = (began.elapsed(), chaos::report(&folder, &cluster).await);
+            let took = began.elapsed();
+            let (mut report, all_respond) = chaos::report(&folder, &cluster).await;
             report.requests = report.requests.saturating_sub(before);
-            Ok(Run { code, took, report })
+            Ok(Run {
+                code,
+                took,
+                report,
+                is_report_whole: all_respond && processes()? == first_processes,
+                was_switched_off: behaviour.is_some() && chaos::is_off(&folder, &cluster).await,
+            })
         };
         let (run, data) = (running.await, own.data().to_owned());
         // First, because the command may have started nodes.

@@ -21,20 +21,27 @@ pub(super) enum Verdict {
 
 impl Verdict {
     pub(super) fn of(behaviour: Behaviour, run: &Run) -> Verdict {
-        let Counts {
-            acted, repeated, ..
-        } = run.report.counts(behaviour);
+        let counts = run.report.counts(behaviour);
         if run.report.findings.iter().any(|finding| finding.is_proven) {
             return Verdict::Mistake;
         }
-        match (run.has_passed(), acted) {
-            (false, 0) => Verdict::Unstable,
+        match (run.has_passed(), counts.acted) {
+            (false, 0) if run.is_report_whole => Verdict::Unstable,
             (false, _) => Verdict::Failed,
             (true, 0) => Verdict::Untested,
-            (true, _) if behaviour == Behaviour::Redelivery && repeated == 0 => Verdict::Untested,
+            (true, _) if is_unseen(behaviour, &counts) => Verdict::Untested,
             (true, _) => Verdict::Passed,
         }
     }
+}
+
+/// Whether the behaviour has made copies, none of which is known to have reached the command.
+fn is_unseen(behaviour: Behaviour, counts: &Counts) -> bool {
+    let makes_copies = matches!(
+        behaviour,
+        Behaviour::Redelivery | Behaviour::DuplicateWebhook
+    );
+    makes_copies && counts.acted > 0 && counts.repeated == 0
 }
 
 fn row(name: &str, verdict: &str, details: &str) -> String {
@@ -77,6 +84,7 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
     let messages = counted(acted, "message", "messages");
     let again = counted(repeated, "was", "were");
     let done = match behaviour {
+        _ if acted == 0 && !run.is_report_whole => "it is unknown whether it has acted".to_owned(),
         _ if acted == 0 => "it had no chance to act".to_owned(),
         Behaviour::ServerError => format!(
             "{} failed; {again} repeated",
@@ -94,7 +102,9 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
             "{} out of order",
             counted(acted, "response was", "responses were")
         ),
-        Behaviour::DuplicateWebhook => format!("{messages} reached an HTTP endpoint twice"),
+        Behaviour::DuplicateWebhook => {
+            format!("{messages} went to an HTTP endpoint twice; {again} answered twice")
+        }
         Behaviour::EmptyPoll => format!(
             "{} empty",
             counted(acted, "short poll was", "short polls were")
@@ -107,12 +117,22 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
         Verdict::Unstable => "UNSTABLE",
         Verdict::Mistake => "MISTAKE",
     };
-    let end = if run.code.is_none() {
-        "; the command did not end, and was killed"
-    } else {
-        ""
-    };
-    row(behaviour.name(), word, &(done + end))
+    let remarks = [
+        (
+            !run.is_report_whole,
+            "; a node was stopped, and its counts are lost",
+        ),
+        (run.was_switched_off, "; the command has switched chaos off"),
+        (
+            run.code.is_none(),
+            "; the command did not end, and was killed",
+        ),
+    ];
+    let end: String = remarks
+        .into_iter()
+        .filter_map(|(is_so, text)| is_so.then_some(text))
+        .collect();
+    row(behaviour.name(), word, &(done + &end))
 }
 
 /// What is known about the cause of a failure.
@@ -130,31 +150,29 @@ pub(super) fn explanations(
     run: &Run,
     evidence: Evidence,
 ) -> Vec<String> {
-    let Counts {
-        acted,
-        repeated,
-        first,
-        ..
-    } = run.report.counts(behaviour);
-    let is_unseen = behaviour == Behaviour::Redelivery && acted > 0 && repeated == 0;
-    let of_verdict = match (verdict, evidence, first) {
+    let counts = run.report.counts(behaviour);
+    let is_unseen = is_unseen(behaviour, &counts) && run.is_report_whole;
+    let of_verdict = match (verdict, evidence, &counts.first) {
         (Verdict::Failed | Verdict::Unstable, Evidence::OneRun, _) => Some(
             "the command failed. One run does not show whether this behaviour is the reason: --chaos without a name compares several runs.".to_owned(),
         ),
-        (Verdict::Failed, Evidence::Repeated(times), Some(first)) => {
-            let cause = if is_unseen {
-                format!(
+        (Verdict::Failed, Evidence::Repeated(times), first) => {
+            let cause = match first {
+                Some(first) if is_unseen && behaviour == Behaviour::Redelivery => format!(
                     "The deleted {} returned, but was not received again, so no handler saw a copy. A test may have \
                      found it in the counts of the queue.",
-                    place(&first)
-                )
-            } else {
-                possible_cause(behaviour, &first)
+                    place(first)
+                ),
+                _ => possible_cause(behaviour, first.as_ref()),
             };
             Some(format!("the command failed {times} times with this behaviour, and never without it. {cause}"))
         }
         (Verdict::Unstable, ..) => Some(
             "the command failed, but not only or not always because of this behaviour, so it is not blamed. Make the tests repeatable first.".to_owned(),
+        ),
+        (Verdict::Untested, ..) if !run.is_report_whole => None,
+        (Verdict::Untested, ..) if is_unseen && behaviour == Behaviour::DuplicateWebhook => Some(
+            "the endpoint did not answer a second call, so its handler may not have been tested. Keep it running for a moment after the first one, and check the result after that.".to_owned(),
         ),
         (Verdict::Untested, ..) if is_unseen => Some(
             "the command ended before it received a copy, so its handler was not tested. Let the test receive until the queue is empty, and check the result after that.".to_owned(),
@@ -182,7 +200,7 @@ fn place(
     format!("{}in {queue:?}", id.unwrap_or_default())
 }
 
-fn possible_cause(behaviour: Behaviour, first: &Example) -> String {
+fn possible_cause(behaviour: Behaviour, first: Option<&Example>) -> String {
     let (assumed, allowed, advice) = match behaviour {
         Behaviour::ServerError => (
             "a request never fails",
@@ -220,10 +238,11 @@ fn possible_cause(behaviour: Behaviour, first: &Example) -> String {
             "Set WaitTimeSeconds, or poll again",
         ),
     };
+    let case = first.map(|it| format!("The first case was {}. ", place(it)));
     format!(
-        "The first case was {}. {allowed}. The traffic does not show why the command failed. Check whether the \
-         application, or only a test, assumes that {assumed}. {advice}.",
-        place(first)
+        "{}{allowed}. The traffic does not show why the command failed. Check whether the application, or only a \
+         test, assumes that {assumed}. {advice}.",
+        case.unwrap_or_default()
     )
 }
 
@@ -240,8 +259,8 @@ fn finding(
     } = first;
     match kind {
         FindingKind::BatchIdsNotDistinct if !is_proven => format!(
-            "warning: a response held {} twice, and the whole {operation} was rejected for equal ids, so its messages \
-             came again. Numbered entries avoid that.",
+            "warning: a response held {} twice, and the whole {operation} was rejected for equal ids. Unless the \
+             client makes up for that, its messages come again. Numbered entries avoid it.",
             place(first)
         ),
         FindingKind::BatchIdsNotDistinct => format!(
