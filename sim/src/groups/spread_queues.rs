@@ -56,7 +56,12 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
     operator.pass(SECOND)?;
     operator.spread(queue)?;
     while !receivers.is_empty() {
-        operator.sqs("SendMessage", queue, json!({"MessageBody": "wanted"}))?;
+        // A node sends to the partition that it leads.
+        let leader = operator
+            .cluster
+            .leader_of([OTHER, HOME][receivers.len() % 2]);
+        let send = sqs("SendMessage", queue, json!({"MessageBody": "wanted"}));
+        operator.ask(leader.context("there is no leader")?, send)??;
         let mut response = None;
         operator.until(SECOND, |_| {
             let mut all = receivers.iter_mut().enumerate();
