@@ -57,7 +57,7 @@ def simulates(folder, *chroot):
     command = [*chroot, "zonemq", "play", "power", "--without", "sync-before-answering"]
     path = {"PATH": f"{folder}:/usr/local/bin:/usr/bin:/bin"}
     played = subprocess.run(command, check=False, capture_output=True, text=True, env=path)
-    assert played.returncode == 1 and "no loss: message lamp" in played.stdout, played
+    assert played.returncode == 1 and "no loss: “lamp”" in played.stdout, played
 
 
 def test_the_tarballs_contain_working_programs_and_their_licenses(package, tmp_path):
