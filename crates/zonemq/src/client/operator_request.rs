@@ -61,7 +61,17 @@ impl ClusterArgs {
                     "this command needs the cluster key: name its file with --cluster-key";
                 return Err(Failure::usage(missing));
             }
-            None => DataFolder::existing(&self.at.data.data)?.0.key_file(),
+            None => {
+                let file = DataFolder::existing(&self.at.data.data)?.0.key_file();
+                if file.try_exists().is_ok_and(|exists| !exists) {
+                    return Err(Failure::Usage(format!(
+                        "this command needs the cluster key, but there is no {}. If the cluster was created without \
+                         one, `zonemq down` and `zonemq up` add it",
+                        file.display()
+                    )));
+                }
+                file
+            }
         };
         key_file::read_file(&file)
     }

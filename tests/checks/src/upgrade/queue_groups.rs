@@ -1,5 +1,6 @@
 //! Queue groups can be added to a cluster after its upgrade.
 
+use zonemq_tests::binary::assert_usage_error;
 use zonemq_tests::client::create_queue;
 use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::drain::{assert_exactly_as_sent, drain};
@@ -33,6 +34,13 @@ pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
     report.equal("messages of new queues in queue groups", sent, found);
     queues.drain(&clients).await;
 
+    // Only `zonemq up` gives a key to a local cluster from before there were keys, and it has not run since.
+    if !cluster.data().join("cluster.key").exists() {
+        let refused = cluster.zonemq(&["spread", "older-than-the-groups"]);
+        assert_usage_error(&refused, "`zonemq down` and `zonemq up` add it");
+        report.note("no queue is spread, because the cluster has", "no key");
+        return;
+    }
     let mut senders = Senders::start(&clients, &older, 3);
     senders.acknowledge(100).await;
     cluster.stdout(&["spread", "older-than-the-groups"]);
