@@ -1,6 +1,6 @@
 //! The data of each earlier release opens whole, and so does a backup file of it.
 //!
-//! Its own program wrote the folders in `tests/earlier-data`, and
+//! Its own program wrote the folders in `tests/earlier-data`, since format 15 with a backup file, and
 //! `scripts/record-data` says with which requests: `early` messages are in snapshots, and `late` ones only in the log.
 
 use std::path::Path;
@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message, QueueAttributeName};
+use tempfile::TempDir;
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Counts, Queue, bodies};
@@ -38,7 +39,17 @@ async fn data_of_format_14_opens_whole() {
     check(14).await;
 }
 
-async fn check(format: u32) {
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_15_opens_whole() {
+    check(15).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_format_15_is_restored_whole() {
+    check_backup(&unpack(15), "recorded.backup", 15).await;
+}
+
+fn unpack(format: u32) -> TempDir {
     let home = tempfile::tempdir().expect("a folder");
     let archive = format!("../../tests/earlier-data/format-{format}.tar.gz");
     let mut tar = Command::new("tar");
@@ -46,6 +57,11 @@ async fn check(format: u32) {
         .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(archive));
     let unpacked = tar.current_dir(&home).status();
     assert!(unpacked.expect("tar starts").success());
+    home
+}
+
+async fn check(format: u32) {
+    let home = unpack(format);
     let checked = binary::run(&[
         "check-store",
         &home.path().join("data").display().to_string(),
@@ -53,14 +69,16 @@ async fn check(format: u32) {
     assert!(checked.status.success(), "{checked:?}");
 
     let cluster = TestCluster::start_in(home.path(), &[]);
-    let [file, key] = [
-        home.path().join("backup"),
-        cluster.data().join("cluster.key"),
-    ]
-    .map(|it| it.display().to_string());
+    let file = home.path().join("backup").display().to_string();
     cluster.stdout(&["backup", &file]);
     contents_are_kept(&cluster, format).await;
     drop(cluster);
+    check_backup(&home, "backup", format).await;
+}
+
+async fn check_backup(home: &TempDir, name: &str, format: u32) {
+    let [file, key] =
+        [name, "data/cluster.key"].map(|it| home.path().join(it).display().to_string());
     let restored = TestCluster::start_with(&["--restore", &file, "--cluster-key", &key]);
     contents_are_kept(&restored, format).await;
 }
