@@ -151,10 +151,13 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-tests", &[]),
     ("zonemq-checks", &["zonemq-bench", "zonemq-tests"]),
     ("zonemq-conventions", &[]),
+    (WIRE_SAMPLES, &[]),
 ];
 
 /// Crates that `zonemq` may use as dev-dependencies only.
 const TEST_SUPPORT: [&str; 2] = ["zonemq-test", "zonemq-tests"];
+/// Any crate may use this one as a dev-dependency.
+const WIRE_SAMPLES: &str = "zonemq-wire-samples";
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
 const PURE: [&str; 16] = [
@@ -212,6 +215,7 @@ const DIRECT_IO: [&str; 14] = [
     "tokio::signal",
 ];
 const MAY_USE_DIRECT_IO: &[&str] = &[
+    WIRE_SAMPLES,
     "zonemq",
     "zonemq-bench",
     "zonemq-checks",
@@ -321,12 +325,13 @@ fn crates_depend_only_on_lower_layers() {
     let wrong: Vec<String> = crates
         .iter()
         .flat_map(|from| {
-            let is_for_end_to_end_tests = |to: &str, kind: Option<&str>| {
-                from.name == "zonemq" && kind == Some("dev") && TEST_SUPPORT.contains(&to)
+            let is_for_tests = |to: &str, kind: Option<&str>| {
+                let is_end_to_end = from.name == "zonemq" && TEST_SUPPORT.contains(&to);
+                kind == Some("dev") && (is_end_to_end || to == WIRE_SAMPLES)
             };
             from.dependencies
                 .iter()
-                .filter(move |(to, kind)| !is_for_end_to_end_tests(to, kind.as_deref()))
+                .filter(move |(to, kind)| !is_for_tests(to, kind.as_deref()))
                 .map(|(to, _)| to.as_str())
                 .filter(|to| ours.contains(to) && !allowed[from.name.as_str()].contains(to))
                 .map(|to| format!("{} -> {to}", from.name))
