@@ -208,17 +208,17 @@ impl ClockSync {
 
 /// Asks for the queue time. Older releases send an empty request.
 #[derive(Debug, Serialize, Deserialize)]
-struct TimeRequest {
+pub(crate) struct TimeRequest {
     /// The term of the last entry in the log of the node that asks.
     term: u64,
 }
 
 /// Follows a [`TimeRequest`] that asks for [`TimeDetails`] as well.
-const WITH_DETAILS: u8 = 1;
+pub(crate) const WITH_DETAILS: u8 = 1;
 
 /// Follows a [`TimeReply`] on request.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct TimeDetails {
+pub(crate) struct TimeDetails {
     /// The term in which the node leads, once it has applied the stamps of all earlier leaders.
     leads_in: Option<u64>,
     noted_lag: Option<NotedLag>,

@@ -5,6 +5,7 @@ mod access_keys;
 mod members;
 pub(crate) mod queue_groups;
 mod topics;
+mod wire;
 
 use std::collections::BTreeMap;
 

@@ -28,7 +28,7 @@ pub(crate) enum AppendError {
 
 /// An [`AppendRequest`] without the payloads of its entries.
 #[derive(Serialize, Deserialize)]
-struct Head {
+pub(crate) struct Head {
     vote: Vote,
     previous: Option<LogId>,
     committed: Option<LogId>,

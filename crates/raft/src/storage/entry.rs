@@ -100,7 +100,7 @@ pub(crate) fn from_record(term: u64, index: u64, payload: Bytes) -> Result<LogEn
 
 /// A [`Batch`] with the identities of its messages, without their contents.
 #[derive(Serialize, Deserialize)]
-struct BatchHead {
+pub(crate) struct BatchHead {
     stamp: Millis,
     nonce: u128,
     requests: Vec<RequestHead>,

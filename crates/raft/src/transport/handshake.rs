@@ -328,6 +328,36 @@ mod tests {
         assert_eq!(Greeting::decode(&GOLDEN.concat()), Ok(greeting));
     }
 
+    /// The greeting names every field, so a new field does not compile without its sample.
+    #[test]
+    fn wire_format_of_a_greeting_with_all_fields_is_stable() {
+        let greeting = Greeting {
+            oldest: 6,
+            newest: 7,
+            cluster: "blue".to_owned(),
+            from: 1,
+            to: 2,
+            status: MemberStatus::Removed,
+            at: "a:1".parse().ok(),
+            incarnation: Some(Incarnation(3)),
+            known_at: "b:2".parse().ok(),
+            cluster_id: Some(4),
+            heard: Some(5),
+            is_empty: true,
+        };
+        let parts: [&[u8]; 7] = [
+            b"zonemqPR\0\x06\0\x07\0\0\0\x76",
+            &GOLDEN[2..].concat(),
+            b"\0\x04\0\0\0\0\0\x0a\0\0\0\0",
+            b"\0\x05\0\0\0\x03a:1\0\x07\0\0\0\x03b:2",
+            b"\0\x06\0\0\0\x08\0\0\0\0\0\0\0\x03",
+            b"\0\x08\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04",
+            b"\0\x09\0\0\0\x08\0\0\0\0\0\0\0\x05",
+        ];
+        assert_eq!(greeting.encode(), parts.concat());
+        assert_eq!(Greeting::decode(&parts.concat()), Ok(greeting));
+    }
+
     #[test]
     fn handshake_reports_the_removal_of_a_node_in_an_optional_field() {
         let greeting = Greeting {
