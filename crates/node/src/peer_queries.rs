@@ -111,3 +111,6 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
 fn json(answer: &impl Serialize) -> Option<String> {
     serde_json::to_string(answer).ok()
 }
+
+#[cfg(test)]
+mod tests;

@@ -47,7 +47,7 @@ pub(super) struct Partitions {
 /// Why a queue needs attention. Stable: tools read it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Condition {
+pub(crate) enum Condition {
     Unavailable,
     DeadLetters,
     Locked,

@@ -139,13 +139,68 @@ async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> Result<Leade
 
 #[cfg(test)]
 mod tests {
-    use zonemq_queue::cluster::requester::Requester;
-    use zonemq_queue::command::{Command, Request};
+    use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
+    use zonemq_queue::command::{Command, Reply, Request};
     use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
     use zonemq_queue::time::Seconds;
+    use zonemq_raft::Continuation;
+    use zonemq_wire_samples::{Format, Message, Samples};
 
     use super::*;
     use crate::leader::protocol::WaitingReceiver;
+    use crate::routing::reports::NodeReport;
+    use crate::routing::ways::Way;
+
+    struct Codec;
+
+    impl Format for Codec {
+        fn encode<T: Message>(value: &T) -> Vec<u8> {
+            codec::encode(value)
+        }
+
+        fn decode<T: Message>(bytes: &[u8]) -> T {
+            codec::decode(bytes).unwrap()
+        }
+    }
+
+    #[test]
+    fn wire_format_of_forwarded_messages_is_stable() {
+        let mut samples = Samples::<Codec>::default();
+        // The crate `raft` has the samples of their variants.
+        samples.values::<(Command, Reply)>();
+        samples.section("requests to a leader");
+        samples.add::<LeaderRequest>("request");
+        samples.add::<ForwardReply>("reply");
+        samples.section(&format!("relayed requests, to group {}", RELAYS.0));
+        samples.add::<(u32, u8, LeaderRequest)>("request");
+        samples.section(&format!("recovery orders, to group {}", RECOVERY_ORDERS.0));
+        samples.add::<(u32, Continuation)>("request");
+        samples.add::<Result<(), String>>("reply");
+        samples.section(&format!("reports, to group {}", REPORTS.0));
+        samples.add::<NodeReport>("request and reply");
+        samples.add::<Vec<Way>>("optional end");
+
+        samples.section("callers");
+        let user = VerifiedIdentity::User("u".to_owned());
+        for identity in [VerifiedIdentity::Anonymous, VerifiedIdentity::Root, user] {
+            let label = match identity {
+                VerifiedIdentity::Anonymous => "anonymous",
+                VerifiedIdentity::Root => "root",
+                VerifiedIdentity::User(_) => "user",
+            };
+            let caller = Requester {
+                account: "a".to_owned(),
+                principal: Some("p".to_owned()),
+                verified: Some(identity),
+                address: Some([127, 0, 0, 1].into()),
+                transport: Transport::Tls,
+                user_agent: Some("g".to_owned()),
+                referer: Some("r".to_owned()),
+            };
+            samples.add_value(label, &caller);
+        }
+        samples.assert_recorded("forwarded.txt");
+    }
 
     #[test]
     fn encoding_of_forwarded_requests_is_stable() {

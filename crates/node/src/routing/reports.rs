@@ -29,7 +29,7 @@ const MAX_LAG: Duration = Duration::from_secs(1);
 
 /// The report of a node. It is part of the format on the link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct NodeReport {
+pub(super) struct NodeReport {
     node: u64,
     disk: DiskSpace,
     /// Whether it knows the placement, and is not about to stop.
