@@ -10,6 +10,7 @@ use zonemq_raft::{Group, GroupId, GroupStatus, Role};
 
 use crate::cluster::{Cluster, HostIndex};
 use crate::spread;
+use crate::violation::{Broken, Violation};
 
 /// The state that was seen earlier, for comparisons.
 #[derive(Debug, Default)]
@@ -23,7 +24,7 @@ pub(crate) struct Invariants {
     memberships: BTreeMap<u64, Membership>,
     /// New leaders since the last check, with their groups and terms.
     pub(crate) elected: Vec<(GroupId, u64, HostIndex)>,
-    pub(crate) violations: Vec<String>,
+    pub(crate) violations: Vec<Violation>,
 }
 
 /// What was seen of one group.
@@ -110,16 +111,21 @@ impl Invariants {
         known.group = handle;
         let name = &cluster.host(index).name;
         if status.vote_term < voted {
-            self.report_of(group.id(), &format!(
-                "durable votes: {name} has voted in term {voted}, and then only knows of term {}",
-                status.vote_term
-            ));
+            self.report_of(
+                group.id(),
+                Broken::DurableVotes,
+                &format!(
+                    "{name} has voted in term {voted}, and then only knows of term {}",
+                    status.vote_term
+                ),
+            );
         }
         if is_new && status.last_log_index < durable {
             self.report_of(
                 group.id(),
+                Broken::DurableEntries,
                 &format!(
-                    "durable before acknowledged: {name} has confirmed entry {durable}, \
+                    "{name} has confirmed entry {durable}, \
                  but starts again with a log that ends at {}",
                     status.last_log_index
                 ),
@@ -163,7 +169,8 @@ impl Invariants {
             let other = &cluster.host(known).name;
             self.report_of(
                 group,
-                &format!("election safety: {other} and {name} both led in term {term}"),
+                Broken::ElectionSafety,
+                &format!("{other} and {name} both led in term {term}"),
             );
         }
         let committed = self
@@ -173,12 +180,16 @@ impl Invariants {
             .map(|(_, last)| *last)
             .max();
         if is_new && committed.is_some_and(|committed| committed > status.last_log_index) {
-            self.report_of(group, &format!(
-                "leader completeness: {name} leads in term {term} with a log that ends at {}, though \
+            self.report_of(
+                group,
+                Broken::LeaderCompleteness,
+                &format!(
+                    "{name} leads in term {term} with a log that ends at {}, though \
                  entry {} is committed",
-                status.last_log_index,
-                committed.unwrap_or_default()
-            ));
+                    status.last_log_index,
+                    committed.unwrap_or_default()
+                ),
+            );
         }
     }
 
@@ -191,10 +202,13 @@ impl Invariants {
         let first = *self.ids.entry(host.id).or_insert(index);
         if first != index {
             let other = &cluster.host(first).name;
-            self.report(format!(
-                "members: {other} and {} were both given the id {}",
-                host.name, host.id
-            ));
+            self.report(
+                Broken::DuplicateId(host.id),
+                format!(
+                    "{other} and {} were both given the id {}",
+                    host.name, host.id
+                ),
+            );
         }
     }
 
@@ -213,10 +227,13 @@ impl Invariants {
             self.voters.insert(voter);
             let has = own.last_log_index;
             if has < status.committed_index / 2 {
-                self.report(format!(
-                    "members: node {voter} votes, and has {has} of {} entries",
-                    status.committed_index
-                ));
+                self.report(
+                    Broken::VoterWithoutData,
+                    format!(
+                        "node {voter} votes, and has {has} of {} entries",
+                        status.committed_index
+                    ),
+                );
             }
         }
     }
@@ -225,7 +242,11 @@ impl Invariants {
     fn check_copies(&mut self, cluster: &Cluster, group: &Group) {
         let fewest = group.members().voters.iter().map(BTreeSet::len).min();
         if let Some(fewest) = fewest.filter(|it| *it < cluster.initial_nodes().min(3)) {
-            self.report_of(group.id(), &format!("members: only {fewest} nodes vote"));
+            self.report_of(
+                group.id(),
+                Broken::TooFewVoters(group.id()),
+                &format!("only {fewest} nodes vote"),
+            );
         }
     }
 
@@ -259,9 +280,10 @@ impl Invariants {
                 let is_decided = group.read(|state| state.members().nodes().contains_key(&node));
                 if is_decided != is_member {
                     let became = if is_member { "is back" } else { "is gone" };
-                    self.report(format!(
-                        "members: node {node} {became}, and nobody has decided that"
-                    ));
+                    self.report(
+                        Broken::UndecidedMember,
+                        format!("node {node} {became}, and nobody has decided that"),
+                    );
                 }
             }
         }
@@ -283,9 +305,13 @@ impl Invariants {
             .or_insert((term, index));
         if known != term {
             let (one, other) = names(cluster, first, index);
-            self.report_of(group, &format!(
-                "log matching: entry {applied} is of term {known} at {one} and of term {term} at {other}"
-            ));
+            self.report_of(
+                group,
+                Broken::LogMatching,
+                &format!(
+                    "entry {applied} is of term {known} at {one} and of term {term} at {other}"
+                ),
+            );
         }
     }
 
@@ -309,22 +335,27 @@ impl Invariants {
                 .or_insert((hash, index));
             if known != hash {
                 let (one, other) = names(cluster, first, index);
-                self.report_of(group.id(), &format!(
-                    "state machine safety: {one} and {other} have applied entry {applied} and differ"
-                ));
+                self.report_of(
+                    group.id(),
+                    Broken::StateMachineSafety,
+                    &format!("{one} and {other} have applied entry {applied} and differ"),
+                );
             }
             cluster.coverage.add("states compared", 1);
         }
         if let Some(states) = self.latest_states(&groups) {
             for violation in spread::violations(&states) {
-                self.report(violation);
+                self.report(violation.kind, violation.evidence);
             }
         }
     }
 
     /// The state of each group after the last entry that any node has applied, so that they fit together. `None` while
     /// a group has no leader, or if no queue is spread.
-    fn latest_states(&self, replicas: &[(HostIndex, Arc<Group>)]) -> Option<Vec<State>> {
+    fn latest_states(
+        &self,
+        replicas: &[(HostIndex, Arc<Group>)],
+    ) -> Option<BTreeMap<GroupId, State>> {
         let has_spread = |(_, it): &(HostIndex, Arc<Group>)| it.read(State::spread_count) > 0;
         replicas.iter().any(has_spread).then_some(())?;
         let of_group = |(group, seen): (&GroupId, &Seen)| {
@@ -337,16 +368,30 @@ impl Invariants {
                 it.id() == *group && leads && it.applied_index() >= *last
             };
             let (_, latest) = replicas.iter().find(|(_, it)| is_latest(it))?;
-            Some(latest.read(State::clone))
+            Some((*group, latest.read(State::clone)))
         };
         self.groups.iter().map(of_group).collect()
     }
 
-    fn report_of(&mut self, group: GroupId, violation: &str) {
-        self.report(format!("{violation} (group {})", group.0));
+    /// Removes the violations, and returns them as text.
+    pub(crate) fn take_violations(&mut self) -> Vec<String> {
+        self.violations.drain(..).map(|it| it.to_string()).collect()
     }
 
-    fn report(&mut self, violation: String) {
+    /// Forgets the past of a group, because a recovery gives up committed entries.
+    pub(crate) fn forget(&mut self, group: GroupId) {
+        *self.seen(group) = Seen::default();
+        if group == GroupId::CLUSTER {
+            self.memberships.clear();
+        }
+    }
+
+    fn report_of(&mut self, group: GroupId, kind: Broken, evidence: &str) {
+        self.report(kind, format!("{evidence} (group {})", group.0));
+    }
+
+    pub(crate) fn report(&mut self, kind: Broken, evidence: String) {
+        let violation = Violation { kind, evidence };
         if !self.violations.contains(&violation) {
             self.violations.push(violation);
         }

@@ -44,6 +44,7 @@ mod syncs;
 mod time_jumps;
 mod timeline;
 mod trace;
+mod violation;
 mod workload;
 mod world;
 

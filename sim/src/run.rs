@@ -395,7 +395,7 @@ impl Run {
         self.invariants.check_states(&self.cluster);
         violations.splice(0..0, panics().iter().map(|panic| format!("panic: {panic}")));
         violations.splice(0..0, self.injector.violations.drain(..));
-        violations.splice(0..0, self.invariants.violations.drain(..));
+        violations.splice(0..0, self.invariants.take_violations());
         let violations = violations.iter().map(|text| violation(text));
         Ok(verdict(judged, violations.collect()))
     }

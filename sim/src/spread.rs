@@ -9,11 +9,13 @@ use tokio::time::sleep;
 use zonemq_history::event::{Operation, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
+use zonemq_raft::GroupId;
 use zonemq_scenario::Load;
 use zonemq_workload::{Client, Names, Recorder};
 
 use crate::cluster::Cluster;
 use crate::software::REQUEST_TIMEOUT;
+use crate::violation::{Broken, Violation};
 use crate::workload::{self, Task};
 use crate::world::{SimNetwork, SimRandom};
 
@@ -73,47 +75,69 @@ pub(crate) fn all_queues(
 }
 
 /// The broken invariants, given the state of each group at one moment.
-pub(crate) fn violations(states: &[State]) -> Vec<String> {
-    let queues = states.iter().flat_map(State::spread_queues);
+pub(crate) fn violations(states: &BTreeMap<GroupId, State>) -> Vec<Violation> {
+    let queues = states.values().flat_map(State::spread_queues);
     let queues: BTreeSet<&QueueKey> = queues.map(|(queue, _)| queue).collect();
-    let of_queue = |queue| {
+    let mut violations = Vec::new();
+    for queue in queues {
         // A group that has served no request does not know the directory yet.
         let home = states
             .iter()
-            .find(|it| it.directory().is_in_force() && it.is_home_of(queue))?;
-        different_settings(states, home, queue).or_else(|| divided_message_group(states, queue))
-    };
-    queues.into_iter().filter_map(of_queue).collect()
+            .find(|(_, it)| it.directory().is_in_force() && it.is_home_of(queue));
+        if let Some((&home, _)) = home {
+            violations.extend(different_settings(states, home, queue));
+            violations.extend(divided_message_groups(states, home, queue));
+        }
+    }
+    violations
 }
 
 /// Once the copies of a home have arrived, each queue group has its settings, or no partition if the queue is not spread.
-fn different_settings(states: &[State], home: &State, queue: &QueueKey) -> Option<String> {
-    let (wanted, name) = (home.settings_of(queue), &queue.name);
-    let mut others = states
+fn different_settings(
+    states: &BTreeMap<GroupId, State>,
+    home: GroupId,
+    queue: &QueueKey,
+) -> Vec<Violation> {
+    if states[&home].has_pending_copies(queue) {
+        return Vec::new();
+    }
+    let (wanted, name) = (states[&home].settings_of(queue), &queue.name);
+    states
         .iter()
-        .enumerate()
-        .skip(1)
-        .filter(|_| !home.has_pending_copies(queue));
-    let (group, _) = others.find(|(_, it)| it.settings_of(queue) != wanted)?;
-    Some(format!(
-        "partitions: group {group} differs from the home of {name}, and no copy is on its way"
-    ))
+        .filter(|(group, it)| **group != GroupId::CLUSTER && it.settings_of(queue) != wanted)
+        .map(|(&partition, _)| Violation {
+            kind: Broken::PartitionDiffers { home, partition },
+            evidence: format!(
+                "group {} differs from the home of {name}, and no copy is on its way",
+                partition.0
+            ),
+        })
+        .collect()
 }
 
 /// A message group of a FIFO queue has messages in at most one partition.
-fn divided_message_group(states: &[State], queue: &QueueKey) -> Option<String> {
-    let mut partitions = BTreeMap::new();
-    for (partition, state) in states.iter().enumerate().filter(|_| queue.is_fifo()) {
+fn divided_message_groups(
+    states: &BTreeMap<GroupId, State>,
+    home: GroupId,
+    queue: &QueueKey,
+) -> Vec<Violation> {
+    let (mut partitions, mut violations) = (BTreeMap::new(), Vec::<Violation>::new());
+    for (&partition, state) in states.iter().filter(|_| queue.is_fifo()) {
         let messages = state.peek(queue, None, usize::MAX).into_iter().flatten();
         for group in messages.filter_map(|message| message.message_group) {
             let first = *partitions.entry(group.clone()).or_insert(partition);
-            if first != partition {
-                return Some(format!(
-                    "group order: message group {group} of {} is in groups {first} and {partition}",
-                    queue.name
-                ));
+            let kind = Broken::DividedMessageGroup {
+                home,
+                partitions: [first, partition],
+            };
+            if first != partition && violations.iter().all(|it| it.kind != kind) {
+                let evidence = format!(
+                    "message group {group} of {} is in groups {} and {}",
+                    queue.name, first.0, partition.0
+                );
+                violations.push(Violation { kind, evidence });
             }
         }
     }
-    None
+    violations
 }

@@ -84,7 +84,7 @@ pub(super) fn run(fixture: &mut Fixture, place: Option<&BitPosition>, ending: En
     outcome
         .lost
         .extend(panics.iter().map(|panic| format!("panic: {panic}")));
-    outcome.lost.append(&mut fixture.invariants.violations);
+    outcome.lost.extend(fixture.invariants.take_violations());
     outcome
 }
 

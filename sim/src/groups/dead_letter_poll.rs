@@ -97,7 +97,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             "endless poll: without a majority, it took {took:?}"
         ));
     }
-    violations.append(&mut operator.invariants.violations);
+    violations.extend(operator.invariants.take_violations());
     Ok(violations)
 }
 

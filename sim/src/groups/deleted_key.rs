@@ -88,6 +88,6 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             }
         }
     }
-    violations.append(&mut operator.invariants.violations);
+    violations.extend(operator.invariants.take_violations());
     Ok(violations)
 }

@@ -47,7 +47,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         old,
         sqs("ReceiveMessage", "empty", json!({"WaitTimeSeconds": 0})),
     )?;
-    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    let mut violations = operator.invariants.take_violations();
     if response.is_ok_and(|it| !it["Messages"][0].is_object()) {
         violations.push(
             "stale read: a deposed leader says that a queue with a message is empty".to_owned(),

@@ -53,7 +53,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.settle()?;
     most = most.max(operator.stored_bytes(new));
 
-    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    let mut violations = operator.invariants.take_violations();
     if 2 * most > 3 * whole {
         violations.push(format!(
             "size of a copy: it took {most} bytes, and the original {whole}"

@@ -70,6 +70,6 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             "visibility: a message that was hidden for {HIDDEN:?} is back after {hidden:?}"
         ));
     }
-    violations.append(&mut operator.invariants.violations);
+    violations.extend(operator.invariants.take_violations());
     Ok(violations)
 }

@@ -68,7 +68,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     operator.settle()?;
     let received = operator.receive_all(&quiet)?;
-    violations.append(&mut operator.invariants.violations);
+    violations.extend(operator.invariants.take_violations());
     if received != sent {
         violations.push(format!(
             "durability: of {} messages, the quiet queue has {received:?}",

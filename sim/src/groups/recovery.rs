@@ -53,7 +53,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     operator.emptied.extend(&lost);
     // The loss of committed entries breaks Raft's invariants once, so they begin anew.
-    let mut violations = std::mem::take(&mut operator.invariants).violations;
+    let mut violations = std::mem::take(&mut operator.invariants).take_violations();
     for host in lost.iter().chain([&survivor]) {
         operator.cluster.restart(*host);
     }
@@ -65,7 +65,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 
     let received = operator.receive_all(&queue)?;
     published.sort();
-    violations.append(&mut operator.invariants.violations);
+    violations.extend(operator.invariants.take_violations());
     if received != published {
         violations.push(format!(
             "recovery: {published:?} were published, and {received:?} have arrived"

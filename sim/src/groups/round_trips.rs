@@ -43,7 +43,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.sqs("PurgeQueue", QUEUE, json!({}))?;
         delivery(&mut operator).context("delivery")
     });
-    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    let mut violations = operator.invariants.take_violations();
     violations.extend(result.err().map(|error| format!("{error:#}")));
     Ok(violations)
 }

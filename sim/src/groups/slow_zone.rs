@@ -63,7 +63,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         .context("equal links")
         .and_then(|()| slow_zone(&mut operator, near, slow).context("slow zone"))
         .and_then(|()| hub(&mut operator).context("hub"));
-    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    let mut violations = operator.invariants.take_violations();
     violations.extend(result.err().map(|error| format!("{error:#}")));
     Ok(violations)
 }

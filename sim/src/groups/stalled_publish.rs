@@ -33,7 +33,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.sns(&format!("{publish}second"))?;
 
     let received = operator.receive_all(&queue)?;
-    let mut violations = std::mem::take(&mut operator.invariants.violations);
+    let mut violations = operator.invariants.take_violations();
     if received != ["first", "second"] {
         violations.push(format!(
             "deduplication: of two published messages, the queue has {received:?}"

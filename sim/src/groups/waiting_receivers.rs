@@ -117,7 +117,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             ));
         }
         operator.set_links(&[victim], LinkRule::default());
-        violations.append(&mut operator.invariants.violations);
+        violations.extend(operator.invariants.take_violations());
         if !violations.is_empty() {
             return Ok(violations);
         }

@@ -15,6 +15,7 @@ use super::runner::LessonRunner;
 use crate::cluster::HostIndex;
 use crate::run;
 use crate::script::Scripted;
+use crate::violation::Broken;
 
 /// Several times as long as an election, or the copy of a snapshot, takes at worst.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(10);
@@ -77,10 +78,13 @@ impl LessonRunner {
             self.had_leader = now;
         } else if now > self.had_leader + PROGRESS_WITHIN {
             self.had_leader = now;
-            self.invariants.violations.push(format!(
-                "liveness: a majority of the nodes reach each other, but elect no leader in {} seconds",
-                PROGRESS_WITHIN.as_secs()
-            ));
+            self.invariants.report(
+                Broken::NoLeader,
+                format!(
+                    "a majority of the nodes reach each other, but elect no leader in {} seconds",
+                    PROGRESS_WITHIN.as_secs()
+                ),
+            );
         }
     }
 
@@ -89,7 +93,7 @@ impl LessonRunner {
         let panics = run::panics()
             .into_iter()
             .map(|panic| format!("panic: {panic}"));
-        for text in self.invariants.violations.clone().into_iter().chain(panics) {
+        for text in self.invariants.take_violations().into_iter().chain(panics) {
             let (guarantee, evidence) = text.split_once(": ").unwrap_or((&text, ""));
             self.note_broken(guarantee, evidence.trim_end_matches(" (group 0)"), step);
         }

@@ -27,6 +27,7 @@ use crate::invariants::Invariants;
 use crate::observer::Observer;
 use crate::run;
 use crate::script::Scripted;
+use crate::violation::Broken;
 use crate::world::{self, EPOCH, Gates};
 
 /// After this time, the nodes have agreed on their rules, and nothing happens any more without a client.
@@ -111,10 +112,10 @@ impl Scripted for LessonRunner {
                 self.removed.push((index, self.cluster.now()));
             } else {
                 let name = &self.cluster.host(index).name;
-                self.invariants.violations.push(format!(
-                    "a node goes on: {name} has stopped: {}",
-                    end.reason
-                ));
+                self.invariants.report(
+                    Broken::NodeStopped,
+                    format!("{name} has stopped: {}", end.reason),
+                );
                 self.faults
                     .begin(HostFault::new(Kind::Kill, index), &mut self.cluster);
             }

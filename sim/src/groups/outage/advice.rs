@@ -123,11 +123,22 @@ impl Outage {
         let mut plan = self.plan(node, request)?;
         self.check_plan(&plan)?;
         self.take_invariants();
+        // A plan can grow while it is executed, but only by groups that do not work.
+        let replicas = self.operator.cluster.replicas();
+        for group in self.operator.groups() {
+            let mut of_group = replicas.iter().filter(|(_, it)| it.id() == group);
+            if !of_group.any(|(_, it)| it.status().hears_majority == Some(true)) {
+                self.operator.invariants.forget(group);
+            }
+        }
+        drop(replicas);
+        let mut continued_groups = BTreeSet::new();
         while !plan.is_done() {
             ensure!(
                 self.operator.now() < end,
                 "the recovery does not end: {plan:?}"
             );
+            self.note_plan(&plan, request);
             if plan.continued.iter().any(|it| it.how.is_empty) {
                 // The group begins without the votes of former replicas.
                 self.operator
@@ -142,15 +153,41 @@ impl Outage {
                 },
             )?;
             for continued in &plan.continued {
+                continued_groups.insert(GroupId(continued.group));
                 self.ledger
                     .note_recovery(GroupId(continued.group), continued.how.is_empty);
             }
             self.operator.pass(Duration::from_millis(300))?;
         }
         self.take_invariants();
+        for group in continued_groups {
+            self.operator.invariants.forget(group);
+        }
         self.note("the recovery has ended");
         self.application.restart(&self.operator, node);
         Ok(())
+    }
+
+    /// Records what the execution of a plan explains from now on.
+    fn note_plan(&mut self, plan: &RecoveryPlan, request: &RecoveryRequest) {
+        let (cluster, recoveries) = (&self.operator.cluster, &mut self.recoveries);
+        let mut known = request.destroyed.clone();
+        for (_, replica) in cluster.replicas() {
+            let members = replica.members().all();
+            if members.iter().any(|it| request.destroyed.contains(it)) {
+                recoveries.shrunk.insert(replica.id());
+            }
+            known.extend(members);
+        }
+        for group in plan.continued.iter().map(|it| GroupId(it.group)) {
+            recoveries.continued.insert(group);
+            if group == GroupId::CLUSTER {
+                let gone = self.operator.gone.iter().map(|it| cluster.host(*it).id);
+                recoveries
+                    .forgotten_ids
+                    .extend(gone.filter(|id| Some(id) > known.last()));
+            }
+        }
     }
 
     pub(super) fn plan(

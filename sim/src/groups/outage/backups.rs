@@ -14,6 +14,7 @@ use zonemq_node::BackupReader;
 
 use super::application::Received;
 use super::move_task::MoveTask;
+use super::recoveries::Recoveries;
 use super::{NOTICED_WITHIN, Outage, ZONES};
 use crate::cluster::{Copy, Crash, Host, HostIndex, Source};
 use crate::groups::operator::{Operator, Request, sqs};
@@ -190,6 +191,12 @@ impl Outage {
         hosts: &mut Vec<Host>,
         work: impl FnOnce(&mut Outage) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
+        // Each group of a copy continues from one replica.
+        let of_copy = Recoveries {
+            continued: self.operator.groups().into_iter().collect(),
+            ..Recoveries::default()
+        };
+        let of_original = std::mem::replace(&mut self.recoveries, of_copy);
         let operator = &mut self.operator;
         let kept = (
             std::mem::take(&mut operator.invariants),
@@ -199,6 +206,7 @@ impl Outage {
         std::mem::swap(&mut operator.cluster.hosts, hosts);
         let result = work(self);
         self.take_invariants();
+        self.recoveries = of_original;
         let operator = &mut self.operator;
         std::mem::swap(&mut operator.cluster.hosts, hosts);
         (operator.invariants, operator.gone) = kept;

@@ -8,6 +8,7 @@ mod backups;
 mod claims;
 mod ledger;
 mod move_task;
+mod recoveries;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,11 +23,13 @@ use zonemq_raft::GroupId;
 
 use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
+use crate::invariants::Invariants;
 use crate::script::Scripted;
 use crate::world::SimRandom;
 use application::{Application, Received};
 pub(super) use backups::check_backups;
 use ledger::Ledger;
+use recoveries::Recoveries;
 
 const ZONES: [&str; 3] = ["a", "b", "c"];
 /// After this time, no node remembers a leader that is gone, and every group that can has elected another.
@@ -40,6 +43,7 @@ struct Outage {
     application: Application,
     /// Nodes that run, but that neither the others nor the operator can reach.
     cut_off: Vec<HostIndex>,
+    recoveries: Recoveries,
     /// What has happened, for the report of a violation.
     story: Vec<String>,
     violations: Vec<String>,
@@ -88,6 +92,7 @@ impl Outage {
             operator,
             random,
             cut_off: Vec::new(),
+            recoveries: Recoveries::default(),
             story: Vec::new(),
             violations: Vec::new(),
         };
@@ -313,6 +318,8 @@ impl Outage {
             self.operator.disk(*host).roll_back(copy);
         }
         self.take_invariants();
+        // The backup sets all groups back.
+        self.operator.invariants = Invariants::default();
         self.operator.restart(&all, Duration::ZERO)?;
         self.note("all disks are lost, and the backup is restored");
         self.take_stock()?;
@@ -329,18 +336,14 @@ impl Outage {
         Ok(true)
     }
 
-    /// A recovery breaks Raft's invariants once, so they begin anew. It also leaves groups with one voter.
+    /// Collects the broken invariants that no recovery until now explains.
     fn take_invariants(&mut self) {
-        self.operator
-            .invariants
-            .check_states(&self.operator.cluster);
-        let violations = std::mem::take(&mut self.operator.invariants).violations;
-        // After a recovery, partitions differ until their home has copied its settings again. The ledger waits for that.
-        // A home that was set back can also have messages of a message group that has left it since.
-        let excused = ["members:", "partitions:", "group order:"];
-        let is_excused = |it: &String| excused.iter().any(|kind| it.starts_with(kind));
-        self.violations
-            .extend(violations.into_iter().filter(|it| !is_excused(it)));
+        let invariants = &mut self.operator.invariants;
+        invariants.check_states(&self.operator.cluster);
+        invariants
+            .violations
+            .retain(|it| !self.recoveries.explain(it.kind));
+        self.violations.extend(invariants.take_violations());
     }
 
     /// The running node with the most data, as an operator would choose it.
