@@ -1,6 +1,7 @@
 //! `cargo sim bugs`: injects bugs and counts the seeds until each is found, because a judge that finds nothing would
 //! pass everything.
 
+use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use anyhow::Context;
@@ -18,6 +19,22 @@ struct Detection {
     bug: Bug,
     /// The seed that found it, and the start of the verdict.
     caught: Option<(u64, String)>,
+    /// Seeds that do not pass without the bug either, and so prove nothing.
+    failed_controls: Vec<u64>,
+}
+
+/// The result of one run.
+struct Outcome {
+    code: Option<i32>,
+    /// The start of the verdict.
+    violation: String,
+}
+
+/// Whether a run has the bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Trial {
+    Injected,
+    Control,
 }
 
 /// Searches for all selected bugs. Fails if one is not found.
@@ -32,41 +49,12 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
 
     let detections: Mutex<Vec<Detection>> = Mutex::default();
     jobs::for_each(args.jobs, bugs.iter(), |&bug| {
-        let caught = (1..=args.seeds).find_map(|seed| {
-            let mut command = Command::new(&program);
-            match scenario_for(bug) {
-                lesson if lesson.starts_with("play ") => command.args(lesson.split(' ')),
-                FLIPS => command.args(["flips", "--stride", "4001", "--jobs", "1"]),
-                check if check.starts_with("groups ") => command.args(check.split(' ')),
-                scenario if needs_queue_groups(bug) => {
-                    command.args(["run", "--brief", scenario, "--queue-groups", "3"])
-                }
-                scenario if needs_spread_queues(bug) => command.args([
-                    "run",
-                    "--brief",
-                    scenario,
-                    "--queue-groups",
-                    "3",
-                    "--spread",
-                ]),
-                scenario => command.args(["run", "--brief", scenario]),
-            };
-            // A lesson names its bug by the rule that it removes.
-            if !scenario_for(bug).starts_with("play ") {
-                command.args(["--plant", bug.as_str(), "--seed", &seed.to_string()]);
-            }
-            let output = command.output().ok()?;
-            let stdout = String::from_utf8_lossy(&output.stdout);
-            let mut lines = stdout.lines();
-            // The first line contains the run, or the bit.
-            lines.find(|line| line.starts_with("violation: ") || line.starts_with("bit "));
-            let violation = lines.next().unwrap_or_default();
-            let violation = violation.trim().to_owned();
-            (output.status.code() == Some(BROKEN)).then_some((seed, violation))
+        let detection = detect(bug, args.seeds, |seed, trial| {
+            run(&program, &arguments(bug, seed, trial))
         });
         bar.inc(1);
         let mut detections = detections.lock();
-        detections.push(Detection { bug, caught });
+        detections.push(detection);
     });
     bar.finish_and_clear();
     let mut detections = detections.into_inner();
@@ -74,13 +62,87 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
     Ok(print_results(&detections))
 }
 
+/// Finds the first seed that breaks a guarantee with the bug, and passes without it.
+fn detect(bug: Bug, seeds: u64, run: impl Fn(u64, Trial) -> Option<Outcome>) -> Detection {
+    // A lesson has no seed, so all its runs are the same.
+    let seeds = if is_lesson(bug) { seeds.min(1) } else { seeds };
+    let mut failed_controls = Vec::new();
+    let caught = (1..=seeds).find_map(|seed| {
+        let broken = run(seed, Trial::Injected).filter(|it| it.code == Some(BROKEN))?;
+        if run(seed, Trial::Control).is_some_and(|it| it.code == Some(0)) {
+            return Some((seed, broken.violation));
+        }
+        failed_controls.push(seed);
+        None
+    });
+    Detection {
+        bug,
+        caught,
+        failed_controls,
+    }
+}
+
+fn is_lesson(bug: Bug) -> bool {
+    scenario_for(bug).starts_with("play ")
+}
+
+/// The arguments of the simulator, separated by spaces.
+fn arguments(bug: Bug, seed: u64, trial: Trial) -> String {
+    let scenario = scenario_for(bug);
+    // A lesson names its bug by the rule that it removes. Its file can name one too.
+    if let Some((lesson, _)) = scenario.split_once(" --without ") {
+        return match trial {
+            Trial::Injected => scenario.to_owned(),
+            Trial::Control => format!("{lesson} --without nothing"),
+        };
+    }
+    let command = match scenario {
+        FLIPS => "flips --stride 4001 --jobs 1".to_owned(),
+        check if check.starts_with("groups ") => check.to_owned(),
+        _ if needs_queue_groups(bug) => format!("run --brief {scenario} --queue-groups 3"),
+        _ if needs_spread_queues(bug) => {
+            format!("run --brief {scenario} --queue-groups 3 --spread")
+        }
+        _ => format!("run --brief {scenario}"),
+    };
+    match trial {
+        Trial::Injected => format!("{command} --seed {seed} --plant {}", bug.as_str()),
+        Trial::Control => format!("{command} --seed {seed}"),
+    }
+}
+
+fn run(program: &Path, arguments: &str) -> Option<Outcome> {
+    let output = Command::new(program)
+        .args(arguments.split(' '))
+        .output()
+        .ok()?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let mut lines = stdout.lines();
+    // The first line contains the run, or the bit.
+    lines.find(|line| line.starts_with("violation: ") || line.starts_with("bit "));
+    Some(Outcome {
+        code: output.status.code(),
+        violation: lines.next().unwrap_or_default().trim().to_owned(),
+    })
+}
+
 fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{:<32} {:<24} {:>6}  caught by", "bug", "scenario", "seeds");
-    for Detection { bug, caught } in detections {
+    for Detection {
+        bug,
+        caught,
+        failed_controls,
+    } in detections
+    {
         let (name, scenario) = (bug.as_str(), scenario_for(*bug));
         match caught {
             Some((seed, violation)) => println!("{name:<32} {scenario:<24} {seed:>6}  {violation}"),
             None => println!("{name:<32} {scenario:<24}      -  it got away"),
+        }
+        if !failed_controls.is_empty() {
+            println!(
+                "  control run failed: the seeds {failed_controls:?} do not pass without the bug either"
+            );
         }
     }
     let caught = detections
@@ -201,5 +263,41 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::PurgeSkipsAPartition
         | Bug::CopySkipped
         | Bug::BatchKeepsTheFirst => "everything",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bug_is_caught_only_by_a_seed_that_passes_without_it() {
+        let run = |seed, trial| {
+            let code = match (seed, trial) {
+                (1, _) | (5, Trial::Control) => 0,
+                (3, Trial::Control) => 2,
+                (4, Trial::Control) => return None,
+                _ => BROKEN,
+            };
+            Some(Outcome {
+                code: Some(code),
+                violation: "lost".to_owned(),
+            })
+        };
+        assert_eq!(detect(Bug::SyncSkipped, 4, run).caught, None);
+        let detection = detect(Bug::SyncSkipped, 9, run);
+        assert_eq!(detection.caught, Some((5, "lost".to_owned())));
+        assert_eq!(detection.failed_controls, [2, 3, 4]);
+    }
+
+    #[test]
+    fn control_run_differs_only_by_the_bug() {
+        for bug in [Bug::SyncSkipped, Bug::CopySkipped, Bug::RepairNotKept] {
+            let control = arguments(bug, 7, Trial::Control);
+            let expected = format!("{control} --plant {}", bug.as_str());
+            assert_eq!(arguments(bug, 7, Trial::Injected), expected);
+        }
+        let lesson = arguments(Bug::SnapshotNotSent, 1, Trial::Control);
+        assert_eq!(lesson, "play snapshot --without nothing");
     }
 }

@@ -359,6 +359,7 @@ fn injected_bugs_are_detected() {
         ],
     );
     assert!(text.contains("33 of 33 bugs caught"), "{text}");
+    assert!(!text.contains("control run failed"), "{text}");
 }
 
 #[test]
