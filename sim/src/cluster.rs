@@ -79,7 +79,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Nodes,
     pub(crate) addresses: AddressBook,
     seed: u64,
-    layout: Layout,
+    pub(crate) layout: Layout,
 }
 
 /// A host for clients. They share a few hosts, because each host makes each step of the simulation slower.
@@ -274,6 +274,16 @@ impl Cluster {
             self.coverage.add("node: crashes", 1);
         }
         tracing::info!(node = host.name, ?crash, "crashed");
+    }
+
+    /// Asks the node on a host for an orderly stop. The host stays up until [`Cluster::crash`].
+    pub(crate) fn begin_shutdown(&self, index: HostIndex) {
+        let handle = &self.host(index).handle;
+        handle.with(|state| state.shutdown.notify_one());
+    }
+
+    pub(crate) fn has_shut_down(&self, index: HostIndex) -> bool {
+        self.host(index).handle.with(|state| state.has_shut_down)
     }
 
     /// Starts the node on a host, if none runs.

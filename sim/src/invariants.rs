@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use zonemq_queue::state::State;
-use zonemq_raft::{Group, GroupId, GroupStatus, Role};
+use zonemq_raft::{CopyState, Group, GroupId, GroupStatus, Role};
 
 use crate::cluster::{Cluster, HostIndex};
 use crate::spread;
@@ -22,6 +22,8 @@ pub(crate) struct Invariants {
     voters: BTreeSet<u64>,
     /// The role of each node according to leaders.
     memberships: BTreeMap<u64, Membership>,
+    /// The node with a damaged file. It may lack durable data, but must know that.
+    pub(crate) damaged: Option<HostIndex>,
     /// New leaders since the last check, with their groups and terms.
     pub(crate) elected: Vec<(GroupId, u64, HostIndex)>,
     pub(crate) violations: Vec<Violation>,
@@ -110,7 +112,10 @@ impl Invariants {
         let is_new = !known.group.ptr_eq(&handle);
         known.group = handle;
         let name = &cluster.host(index).name;
-        if status.vote_term < voted {
+        let is_damaged = self.damaged == Some(index);
+        let abstains = is_damaged && status.copy == CopyState::Empty;
+        let knows_its_loss = is_damaged && status.copy != CopyState::Complete;
+        if status.vote_term < voted && !abstains {
             self.report_of(
                 group.id(),
                 Broken::DurableVotes,
@@ -120,7 +125,7 @@ impl Invariants {
                 ),
             );
         }
-        if is_new && status.last_log_index < durable {
+        if is_new && status.last_log_index < durable && !knows_its_loss {
             self.report_of(
                 group.id(),
                 Broken::DurableEntries,

@@ -105,6 +105,7 @@ pub(crate) fn run(
         queue_groups,
         cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
         leaves_slow_zones: size.leaves_slow_zones,
+        sync_end_mark: size.sync_end_mark,
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, size.zones.into(), builds, recorder);
     if let Some(failing) = &case.failing_sync {
@@ -266,6 +267,7 @@ impl Run {
         determinism::advance(EPOCH + self.cluster.now());
         self.injector.step(&mut self.cluster, ended);
         self.steps += 1;
+        self.invariants.damaged = self.injector.damaged();
         self.invariants
             .check(&self.cluster, self.injector.destroyed());
         for (group, term, leader) in self.invariants.elected.drain(..) {

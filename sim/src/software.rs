@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
     FolderMark, LinkKey, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError,
@@ -56,6 +57,9 @@ pub(crate) struct NodeHandleState {
     /// The groups of a running node, the cluster's own first.
     pub(crate) groups: Vec<Arc<Group>>,
     pub(crate) end: Option<End>,
+    /// Asks the node for an orderly stop.
+    pub(crate) shutdown: Arc<Notify>,
+    pub(crate) has_shut_down: bool,
 }
 
 impl NodeHandle {
@@ -119,10 +123,17 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
                     let _ = news.changed().await;
                 }
             };
+            let shutdown = handle.with(|state| state.shutdown.clone());
             let failure = tokio::select! {
                 biased;
-                failure = node.failed() => failure,
+                failure = node.failed() => Some(failure),
+                () = shutdown.notified() => None,
                 never = show_groups => never,
+            };
+            let Some(failure) = failure else {
+                Box::pin(node.shutdown()).await;
+                handle.with(|state| state.has_shut_down = true);
+                return std::future::pending().await;
             };
             End {
                 reason: failure.to_string(),
@@ -170,6 +181,8 @@ pub(crate) struct Layout {
     pub(crate) cooldown: Cooldown,
     /// See [`NodeConfig::leaves_slow_zones`].
     pub(crate) leaves_slow_zones: bool,
+    /// Whether nodes record the end of their log before each acknowledgement.
+    pub(crate) sync_end_mark: bool,
 }
 
 impl From<Store> for Layout {
@@ -180,6 +193,7 @@ impl From<Store> for Layout {
             queue_groups: 0,
             cooldown: Cooldown::Off,
             leaves_slow_zones: false,
+            sync_end_mark: false,
         }
     }
 }
@@ -193,6 +207,7 @@ pub(crate) fn node_config(
         queue_groups,
         cooldown,
         leaves_slow_zones,
+        ..
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {

@@ -132,6 +132,19 @@ kinds! {
     }),
     /// The disk has less bandwidth; `amount`: bytes per second.
     ThrottledDisk | "throttle-disk": both_engines(&["disk: milliseconds throttled"]).amount(rate(20_000.0, 2_000_000.0)),
+
+    /// The node stops, and a file loses its end.
+    FileTruncated: simulator(&["disk: files truncated"]).destroys_durable_data(),
+    /// The node stops, and a file disappears.
+    FileLost: simulator(&["disk: files lost"]).destroys_durable_data(),
+    /// The node stops, and a block of a file is filled with zeros.
+    BlockZeroed: simulator(&["disk: blocks zeroed"]).destroys_durable_data(),
+    /// The node stops, and a block of a file is filled with foreign bytes.
+    BlockOverwritten: simulator(&["disk: blocks overwritten"]).destroys_durable_data(),
+    /// The node stops, and writes that its disk has confirmed are undone.
+    WritesDropped: simulator(&["disk: confirmed writes dropped"]).destroys_durable_data(),
+    /// One of [`Kind::FILE_DAMAGES`], which the seed chooses.
+    FileDamaged: simulator(&["disk: files damaged"]).destroys_durable_data(),
 }
 
 const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];
@@ -223,6 +236,20 @@ const fn rate(least: f64, most: f64) -> Amount {
 }
 
 impl Kind {
+    /// The ways in which one file of a stopped node is damaged.
+    pub const FILE_DAMAGES: [Kind; 5] = [
+        Kind::FileTruncated,
+        Kind::FileLost,
+        Kind::BlockZeroed,
+        Kind::BlockOverwritten,
+        Kind::WritesDropped,
+    ];
+
+    /// Whether it stops a node, and damages one of its files.
+    pub fn damages_a_file(self) -> bool {
+        self == Kind::FileDamaged || Kind::FILE_DAMAGES.contains(&self)
+    }
+
     fn properties(self) -> &'static Properties {
         &PROPERTIES[self as usize]
     }

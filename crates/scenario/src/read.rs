@@ -207,6 +207,14 @@ mod tests {
     }
 
     #[test]
+    fn random_faults_without_weights_are_drawn_from_a_fixed_list() {
+        let text = "random = { pause_millis = [1, 2], lasts_millis = [1, 2] }";
+        let kinds = parse("mine.toml", text).expect(text).kinds();
+        assert_eq!(kinds.len(), 38);
+        assert!(!kinds.into_iter().any(Kind::damages_a_file));
+    }
+
+    #[test]
     fn every_bundled_scenario_parses_and_has_a_description() {
         for (name, text) in BUNDLED {
             let scenario = parse(name, text).unwrap_or_else(|error| panic!("{error}"));

@@ -57,6 +57,8 @@ pub struct Size {
     pub spreads_busy_queues: bool,
     /// Whether leadership leaves a slow zone, as it does by default outside of scenarios.
     pub leaves_slow_zones: bool,
+    /// Whether nodes record the end of their log before each acknowledgement, as with `--sync-end-mark`.
+    pub sync_end_mark: bool,
 }
 
 /// The form in the file, before it is checked.
@@ -69,6 +71,8 @@ struct WrittenSize {
     spread_busy_queues: bool,
     #[serde(default)]
     leave_slow_zones: bool,
+    #[serde(default)]
+    sync_end_mark: bool,
     queue_groups: Option<u32>,
 }
 
@@ -92,6 +96,7 @@ impl TryFrom<WrittenSize> for Size {
             queue_groups: written.queue_groups.filter(|count| *count > 0),
             spreads_busy_queues: written.spread_busy_queues,
             leaves_slow_zones: written.leave_slow_zones,
+            sync_end_mark: written.sync_end_mark,
         })
     }
 }
@@ -104,6 +109,7 @@ impl Default for Size {
             queue_groups: None,
             spreads_busy_queues: false,
             leaves_slow_zones: false,
+            sync_end_mark: false,
         }
     }
 }
@@ -272,7 +278,7 @@ impl RandomFaults {
             // Another kind in this list would change the faults of every seed.
             let kinds = Kind::ALL
                 .into_iter()
-                .filter(|kind| *kind != Kind::ThrottledDisk);
+                .filter(|kind| *kind <= Kind::ClockDrift);
             return kinds.map(|kind| (kind, 1)).collect();
         }
         let named = self.weights.iter().map(|(kind, weight)| (*kind, *weight));

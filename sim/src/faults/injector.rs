@@ -11,6 +11,7 @@ use zonemq_scenario::{Fault, Kind, Network, Planned};
 use zonemq_world::World;
 
 use super::effects::{LinkFault, disk_faults, millis, whole, why_no_effect};
+use super::file_damage::{FileDamages, NO_NODE_TO_DAMAGE};
 use super::rollback::DiskHistories;
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::software::End;
@@ -33,7 +34,7 @@ pub(super) struct Active {
     pub(super) number: usize,
     pub(super) kind: Kind,
     pub(super) hosts: Vec<HostIndex>,
-    until: Duration,
+    pub(super) until: Duration,
     pub(super) links: Vec<LinkFault>,
     pub(super) disk: DiskFaults,
     /// Hosts that must not run now.
@@ -73,6 +74,7 @@ pub(crate) struct Injector {
     pub(super) network: Network,
     /// Earlier states of disks, if one will be rolled back.
     pub(super) disk_histories: Option<DiskHistories>,
+    pub(super) file_damages: FileDamages,
 }
 
 impl Injector {
@@ -80,6 +82,7 @@ impl Injector {
         let goes_back = |planned: &Planned| planned.fault.kind == Kind::DiskRolledBack;
         Injector {
             disk_histories: plan.iter().any(goes_back).then(DiskHistories::default),
+            file_damages: FileDamages::new(&plan),
             origin: None,
             waiting: plan.into(),
             active: Vec::new(),
@@ -134,6 +137,7 @@ impl Injector {
             disk_histories.keep(cluster);
         }
         self.repeat_restarts(cluster, now);
+        self.continue_damage(cluster);
         self.kill_leader_in_joint(cluster);
         let (over, active) = std::mem::take(&mut self.active)
             .into_iter()
@@ -191,8 +195,13 @@ impl Injector {
         cluster.coverage.add("node: refused its damaged data", 1);
         self.refused.insert(index);
         if !self.destroyed.contains(&index) {
+            let though = if self.damaged() == Some(index) {
+                "its peers could repair its damaged file"
+            } else {
+                "nothing durable was taken from its disk"
+            };
             self.violations.push(format!(
-                "durability: {name} refuses to start, though nothing durable was taken from its disk: {}",
+                "durability: {name} refuses to start, though {though}: {}",
                 end.reason
             ));
         }
@@ -210,7 +219,12 @@ impl Injector {
         self.random.draw(|rng| members.nodes.shuffle(rng));
         // Empty if no node has this role at the moment.
         let met = fault.target.nodes().resolve(&members);
-        let hosts = cluster.hosts_of(&met.unwrap_or_default());
+        let mut hosts = cluster.hosts_of(&met.unwrap_or_default());
+        let mut why = format!("no node is {} at that moment", fault.target);
+        if fault.kind.damages_a_file() && !hosts.is_empty() {
+            hosts = Vec::from_iter(self.host_to_damage(cluster, hosts));
+            NO_NODE_TO_DAMAGE.clone_into(&mut why);
+        }
         let names: Vec<&str> = hosts
             .iter()
             .map(|i| cluster.host(*i).name.as_str())
@@ -234,7 +248,6 @@ impl Injector {
         self.note(now, what);
         let kind = fault.kind.to_string();
         if hosts.is_empty() {
-            let why = format!("no node is {} at that moment", fault.target);
             return self.hits.miss(number, &kind, &why);
         }
         let links = self.links(cluster, &fault, &hosts, &members);
@@ -308,6 +321,7 @@ impl Injector {
                 take_down(cluster, &mut active, Crash::Process);
                 self.roll_back(cluster, &active.hosts, active.pause);
             }
+            kind if kind.damages_a_file() => self.begin_damage(cluster, &mut active),
             Kind::NodeReplaced => {
                 self.replace(cluster, &mut active);
                 if fault.amount <= 0.5 {
@@ -397,6 +411,7 @@ impl Injector {
                     cluster.host(*index).world.disk().leave(None);
                 }
             }
+            kind if kind.damages_a_file() => self.finish_damage(cluster),
             // The damage only has an effect when the node reads the data again.
             Kind::MisdirectedWrite => {
                 for index in &fault.hosts {

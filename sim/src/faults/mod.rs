@@ -1,6 +1,7 @@
 //! Fault injection in the simulator.
 
 mod effects;
+mod file_damage;
 mod health;
 mod injector;
 mod members;

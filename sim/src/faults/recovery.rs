@@ -57,6 +57,7 @@ impl Injector {
         let minority = (members.len() - 1) / 2;
         let mut whole = members.clone();
         whole.retain(|index| !self.destroyed.contains(index) && !self.refused.contains(index));
+        whole.retain(|index| self.damaged() != Some(*index));
         let harmed = members.len() - whole.len();
         let most = minority.saturating_sub(harmed);
         if most == 0 {
@@ -77,6 +78,7 @@ impl Injector {
         for index in whole.into_iter().take(count) {
             let is_harmed = |it: &&HostIndex| {
                 **it == index
+                    || self.damaged() == Some(**it)
                     || [&self.dead, &self.destroyed, &self.refused]
                         .iter()
                         .any(|all| all.contains(it))

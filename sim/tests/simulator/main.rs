@@ -193,6 +193,24 @@ fn scenarios_pass_with_several_raft_groups_per_node() {
 }
 
 #[test]
+fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
+    for scenario in ["disk-damaged", "disk-damaged-synced"] {
+        simulate(0, &["explore", scenario, "--seeds", "2..10"]);
+        simulate(
+            0,
+            &[
+                "explore",
+                scenario,
+                "--seeds",
+                "10..14",
+                "--queue-groups",
+                "3",
+            ],
+        );
+    }
+}
+
+#[test]
 fn queues_are_spread_at_random_moments_without_violations() {
     let options = ["--queue-groups", "3", "--spread", "--seconds", "8"];
     simulate(0, &[&["run", "everything"], &options[..]].concat());
@@ -365,7 +383,7 @@ fn injected_bugs_are_detected() {
 #[test]
 fn every_kind_of_fault_takes_effect() {
     let text = simulate(0, &["faults"]);
-    assert!(text.contains("39 of 39 kinds took effect"), "{text}");
+    assert!(text.contains("45 of 45 kinds took effect"), "{text}");
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! The content of a file: its durable state, the state that readers see, and the writes between them.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rand::Rng;
 
@@ -15,6 +17,17 @@ pub(crate) struct FileState {
     unsynced: Vec<Write>,
     /// The number of all writes until now.
     writes: u64,
+    /// The durable writes in order, if the disk records them.
+    confirmed: Vec<ConfirmedWrite>,
+}
+
+/// A write whose sync has completed.
+#[derive(Debug)]
+struct ConfirmedWrite {
+    at: Duration,
+    range: Range<u64>,
+    /// The bytes that it has replaced.
+    before: Vec<u8>,
 }
 
 #[derive(Clone, Debug)]
@@ -57,11 +70,79 @@ impl FileState {
         self.writes
     }
 
-    /// Makes all writes up to this one durable.
-    pub(crate) fn sync(&mut self, last: u64) {
+    /// Makes all writes up to this one durable. With a time, they are recorded.
+    pub(crate) fn sync(&mut self, last: u64, now: Option<Duration>) {
         for write in self.take_unsynced(last) {
+            if let Some(at) = now {
+                self.record(&write, at);
+            }
             self.durable.write(write.offset, &write.bytes);
         }
+    }
+
+    fn record(&mut self, write: &Write, at: Duration) {
+        let range = write.offset..write.offset + write.bytes.len() as u64;
+        // Extends the file with zeros, so that the whole range can be read.
+        self.durable.write(range.end, &[]);
+        let before = self
+            .durable
+            .read(range.start, write.bytes.len())
+            .unwrap_or_default();
+        // Preallocation changes nothing that could be lost.
+        if *before != *write.bytes {
+            self.confirmed.push(ConfirmedWrite { at, range, before });
+        }
+    }
+
+    /// The end of the data that was confirmed until this time.
+    pub(crate) fn end_of_data(&self, until: Duration) -> u64 {
+        let spared = self.confirmed_after(until);
+        let mut places = self.durable.places_of_data().into_iter();
+        let last = places.rfind(|at| !spared.iter().any(|it| it.contains(at)));
+        last.map_or(0, |at| at + 1)
+    }
+
+    fn confirmed_after(&self, time: Duration) -> Vec<Range<u64>> {
+        let later = self.confirmed.iter().filter(|it| it.at > time);
+        later.map(|it| it.range.clone()).collect()
+    }
+
+    pub(crate) fn truncate(&mut self, length: u64) {
+        self.durable.truncate(length);
+        self.visible.truncate(length);
+        self.confirmed.retain(|it| it.range.start < length);
+    }
+
+    /// Replaces durable bytes, except those that were confirmed after this time. Returns whether any has changed.
+    pub(crate) fn overwrite(&mut self, offset: u64, bytes: &[u8], spared_after: Duration) -> bool {
+        let spared = self.confirmed_after(spared_after);
+        let mut has_changed = false;
+        for (at, &byte) in (offset..self.durable.len()).zip(bytes) {
+            if !spared.iter().any(|it| it.contains(&at)) {
+                has_changed |= self.durable.read(at, 1).is_some_and(|it| it != [byte]);
+                self.durable.write(at, &[byte]);
+            }
+        }
+        self.visible = self.durable.clone();
+        has_changed
+    }
+
+    /// Undoes at most so many writes, from the last one to this byte on, except those that were confirmed after this
+    /// time. Returns how many of them have changed the file.
+    pub(crate) fn drop_writes(&mut self, byte: u64, most: usize, spared_after: Duration) -> usize {
+        let old = self.confirmed.partition_point(|it| it.at <= spared_after);
+        let Some(first) = self.confirmed[..old]
+            .iter()
+            .rposition(|it| it.range.contains(&byte))
+        else {
+            return 0;
+        };
+        let mut dropped = 0;
+        for index in (first..old).take(most).rev() {
+            let write = self.confirmed.remove(index);
+            dropped += usize::from(self.overwrite(write.range.start, &write.before, spared_after));
+        }
+        dropped
     }
 
     /// Marks all writes up to this one as never durable, although they can be read.

@@ -2,6 +2,7 @@
 
 mod damage;
 mod file;
+mod file_damage;
 mod open_file;
 mod sparse;
 #[cfg(test)]
@@ -99,6 +100,8 @@ struct DiskState {
     backlog: u64,
     /// The last millisecond that it has spent on them.
     spent: Duration,
+    /// Whether files remember their confirmed writes, which costs time and memory.
+    records_writes: bool,
     /// How many syncs were asked for, of files and of directories.
     syncs: u64,
     /// The one of them that fails, counted from 1.
@@ -226,8 +229,9 @@ impl SimDisk {
     pub(crate) fn write_back(&self) {
         let mut state = self.locked();
         let state = &mut *state;
+        let now = state.records_writes.then(super::last_step);
         for file in state.files.values_mut() {
-            file.sync(file.last_write());
+            file.sync(file.last_write(), now);
         }
         state.renamings.clear();
         state.durable_names.clone_from(&state.names);

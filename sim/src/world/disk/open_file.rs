@@ -122,9 +122,10 @@ impl DiskFile for SimFile {
         if synced.is_err() {
             self.disk.count_failed_sync(state.is_of_log(self.number));
         }
+        let now = state.records_writes.then(crate::world::last_step);
         let file = self.of(&mut state)?;
         match synced {
-            Ok(()) => file.sync(covered),
+            Ok(()) => file.sync(covered, now),
             // The kernel marks the pages as clean, so later syncs do not write them.
             Err(_) => file.forget_unsynced(covered),
         }

@@ -33,6 +33,16 @@ impl Sparse {
         }
     }
 
+    /// Removes all bytes from this position on.
+    pub(crate) fn truncate(&mut self, len: u64) {
+        let len = len.min(self.len);
+        // The rest of the last page must read as zeros if the array grows again.
+        self.write(len, &ZEROS);
+        self.pages
+            .retain(|page, _| page * (PAGE_BYTES as u64) < len);
+        self.len = len;
+    }
+
     /// Reads bytes; `None` if the array is too short.
     pub(crate) fn read(&self, offset: u64, length: usize) -> Option<Vec<u8>> {
         if offset.checked_add(length as u64)? > self.len {
