@@ -109,6 +109,7 @@ erased! {
     async fn create_dir_all(; path: &Path) -> io::Result<()>;
     async fn list(; path: &Path) -> io::Result<Vec<String>>;
     async fn rename(; from: &Path, to: &Path) -> io::Result<()>;
+    async fn hard_link(; from: &Path, to: &Path) -> io::Result<()>;
     async fn remove(; path: &Path) -> io::Result<()>;
     async fn free_bytes(; path: &Path) -> io::Result<u64>;
     async fn sync_dir(; path: &Path) -> io::Result<()>;

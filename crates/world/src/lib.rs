@@ -6,6 +6,7 @@
 
 mod address;
 mod any;
+mod copy;
 pub mod faulty;
 #[cfg(unix)]
 mod os_errors;
@@ -27,6 +28,7 @@ pub use address::{Address, Host, InvalidAddress};
 pub use any::{
     AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, AnyStream, AnyWorld, Stream,
 };
+pub use copy::{copy_file, link_or_copy};
 #[cfg(unix)]
 pub use ownership::give_to_folder_owner;
 
@@ -163,6 +165,10 @@ pub trait Disk: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = io::Result<bool>> + Send;
     /// Renames a file, and replaces a file that has the new name. Durable after [`Disk::sync_dir`].
     fn rename(&self, from: &Path, to: &Path) -> impl Future<Output = io::Result<()>> + Send;
+    /// Gives a file a second name. Durable after [`Disk::sync_dir`]. Fails if the disk has no hard links.
+    fn hard_link(&self, _from: &Path, _to: &Path) -> impl Future<Output = io::Result<()>> + Send {
+        std::future::ready(Err(io::ErrorKind::Unsupported.into()))
+    }
     /// Removes a file. Durable after [`Disk::sync_dir`].
     fn remove(&self, path: &Path) -> impl Future<Output = io::Result<()>> + Send;
     /// The free space on the disk that has this directory, in bytes.

@@ -280,6 +280,10 @@ impl Disk for FileSystem {
         std::fs::rename(from, to)
     }
 
+    async fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        std::fs::hard_link(from, to)
+    }
+
     async fn remove(&self, path: &Path) -> io::Result<()> {
         std::fs::remove_file(path)
     }

@@ -114,6 +114,10 @@ impl<D: Disk> Disk for FaultyDisk<D> {
         self.inner.rename(from, to).await
     }
 
+    async fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.inner.hard_link(from, to).await
+    }
+
     async fn remove(&self, path: &Path) -> io::Result<()> {
         self.inner.remove(path).await
     }

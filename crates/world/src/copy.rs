@@ -1,0 +1,30 @@
+//! Copies files on any disk.
+
+use std::io;
+use std::path::Path;
+
+use crate::{Disk, DiskFile, OpenMode};
+
+/// How much is read at once.
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// Copies a file to a new one, which is durable after [`Disk::sync_dir`].
+pub async fn copy_file(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
+    let source = disk.open(from, OpenMode::Read).await?;
+    let length = source.len().await?;
+    let copy = disk.open(to, OpenMode::CreateNew).await?;
+    for offset in (0..length).step_by(CHUNK_BYTES) {
+        let rest = usize::try_from(length - offset).unwrap_or(CHUNK_BYTES);
+        let chunk = source.read_at(offset, rest.min(CHUNK_BYTES)).await?;
+        copy.write_at(offset, &chunk).await?;
+    }
+    copy.sync_data().await
+}
+
+/// The same for a file that never changes. It needs no space if the disk has hard links.
+pub async fn link_or_copy(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
+    match disk.hard_link(from, to).await {
+        Ok(()) => Ok(()),
+        Err(_) => copy_file(disk, from, to).await,
+    }
+}
