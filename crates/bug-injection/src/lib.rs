@@ -57,6 +57,8 @@ bugs! {
     DirectorySyncSkipped = "directory-sync-skipped",
     /// Damage in the middle of the log is taken for a torn write, and the rest is cut off.
     DamageCutOff = "damage-cut-off",
+    /// Writes that are missing at the end of the log are taken for a torn write, however many they are.
+    LostEndUnnoticed = "lost-end-unnoticed",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.
     RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.

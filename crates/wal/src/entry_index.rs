@@ -219,6 +219,26 @@ impl EntryIndex {
         }
     }
 
+    /// Removes a single entry that must not be read.
+    pub(crate) fn forget(&mut self, group: GroupId, index: u64) {
+        let runs = &mut self.groups.entry(group).or_default().runs;
+        let Some((first, run)) = runs.range_mut(..=index).next_back() else {
+            return;
+        };
+        let at = usize::try_from(index - first).unwrap_or(usize::MAX);
+        if at >= run.offsets.len() {
+            return;
+        }
+        let (segment, offsets) = (run.segment, run.offsets.split_off(at + 1));
+        run.offsets.pop();
+        if at == 0 {
+            runs.remove(&index);
+        }
+        if !offsets.is_empty() {
+            runs.insert(index + 1, Run { segment, offsets });
+        }
+    }
+
     /// Returns the location of an entry or of its retained parts.
     pub(crate) fn locate(&self, group: GroupId, index: u64) -> Option<EntryLocation> {
         if let Some(location) = self.groups.get(&group)?.kept.get(&index) {

@@ -24,7 +24,7 @@ pub enum RegionKind {
     Header,
     /// The head of a batch.
     Head,
-    /// The end mark of a batch, which is read only if the batch is damaged.
+    /// The trailer of a batch, which is read only if the batch is damaged.
     End,
     /// Which segments exist: written by the log itself.
     Segments,
@@ -43,7 +43,7 @@ pub fn regions(name: &str, bytes: &Bytes) -> Option<Vec<Region>> {
             what: RegionKind::Header,
         })
         .collect();
-    let contents = segment::read(&header, bytes, Tail::MayBeTorn);
+    let contents = segment::read(&header, bytes, Tail::UNMARKED);
     let mut start = segment::records_start();
     for write in contents.writes {
         let mut put = |start: usize, bytes: usize, what| {

@@ -3,14 +3,18 @@
 //! [`Wal::append`] only queues records. A writer puts everything that is waiting into one batch, makes it durable with
 //! one fdatasync, and then calls the completions in order. [`Wal::open`] replays the log. It distinguishes a write that
 //! was torn by a crash, which nobody relies on and which is cut off, from damage to durable data, which it reports to
-//! the group.
+//! the group. An end mark outside of the segments shows how far the log reached.
 //!
 //! The README of this crate describes the files and the rules. To see them at work, read `record`, `segment` and
 //! `recovery`, in this order.
 
+mod damage;
 mod deprecated;
+mod end_mark;
+mod entry_ids;
 mod entry_index;
 mod error;
+mod fields;
 mod layout;
 mod live_data;
 mod offline;
@@ -32,7 +36,7 @@ mod writer;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -41,24 +45,27 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use zonemq_world::{Disk, Urgency, World};
 
+pub use crate::damage::{DamageKind, DamagedWrite};
 #[expect(deprecated, reason = "exported for programs that use these names")]
 pub use crate::deprecated::{Live, PartPlace, StoppedLog, Stretch, Stretched, stretches};
+pub use crate::end_mark::files::END_MARK_FILES;
+pub use crate::entry_ids::EntryId;
 pub use crate::entry_index::SealedSegment;
 pub use crate::error::{DiskError, OpenError, WalFailed};
 pub use crate::layout::{Region, RegionKind, regions};
 pub use crate::live_data::LiveData;
 pub use crate::offline::OfflineLog;
-pub use crate::options::{Options, Progress};
+pub use crate::options::{Marking, Options, Progress};
 use crate::reader::ReadRequest;
 pub use crate::reader::{PartLocation, ReadError};
 use crate::record::Stored;
 pub use crate::record::{GroupId, Part, Record};
-pub use crate::replay::{DamagedWrite, EntryId, Recovered, RecoveredEntry, RecoveredGroup};
+pub use crate::replay::{Recovered, RecoveredEntry, RecoveredGroup};
 pub use crate::segment::SegmentId;
 use crate::shared_index::SharedIndex;
 pub use crate::stats::{Stats, SyncTimes};
 pub use crate::write_queue::Completion;
-use crate::write_queue::Message;
+use crate::write_queue::{CopyRequest, Message};
 use crate::writer::Writer;
 
 /// The number of reader threads; each blocks while it waits for the disk.
@@ -78,6 +85,8 @@ pub struct Wal {
     map: Arc<dyn Map>,
     /// The latest note of each group when the log was opened.
     notes: Arc<BTreeMap<GroupId, Bytes>>,
+    had_damage: bool,
+    had_unknown_loss: bool,
 }
 
 #[derive(Debug)]
@@ -119,10 +128,19 @@ impl<D: Disk> Map for SharedIndex<D> {
 }
 
 impl Wal {
-    /// Opens the log, or creates it, and replays it.
+    /// Opens the log, or creates it, and replays it. Its end is marked in the background.
     pub async fn open<W: World>(
         world: &W,
         options: Options,
+    ) -> Result<(Wal, Recovered), OpenError> {
+        Wal::open_with(world, options, Marking::Background).await
+    }
+
+    /// The same with a choice of when the end is marked.
+    pub async fn open_with<W: World>(
+        world: &W,
+        options: Options,
+        marking: Marking,
     ) -> Result<(Wal, Recovered), OpenError> {
         let (messages, waiting) = mpsc::unbounded_channel();
         let (failure_sender, failure) = watch::channel(None);
@@ -134,7 +152,7 @@ impl Wal {
             let world = world.clone();
             let stats = stats.clone();
             async move {
-                match Writer::open(world, options, stats, failure_sender).await {
+                match Writer::open(world, options, marking, stats, failure_sender).await {
                     Ok((writer, shared, recovered)) => {
                         // If the caller is gone, no records will be appended.
                         let _ = opened_sender.send(Ok((shared, recovered)));
@@ -173,6 +191,8 @@ impl Wal {
             }),
             map: shared,
             notes: Arc::new(notes.collect()),
+            had_damage: !recovered.damage.is_empty(),
+            had_unknown_loss: recovered.has_unknown_loss,
         };
         Ok((wal, recovered))
     }
@@ -180,6 +200,40 @@ impl Wal {
     /// The latest note of a group when the log was opened.
     pub fn note_at_opening(&self, group: GroupId) -> Option<Bytes> {
         self.notes.get(&group).cloned()
+    }
+
+    /// Whether [damage](Recovered::damage) was found when the log was opened.
+    pub fn had_damage(&self) -> bool {
+        self.had_damage
+    }
+
+    /// Whether the log had [an unknown loss](Recovered::has_unknown_loss) when it was opened.
+    pub fn had_unknown_loss(&self) -> bool {
+        self.had_unknown_loss
+    }
+
+    /// Notes that each group has stored what it may have lost. Until then, an unknown loss is reported each time the
+    /// log is opened.
+    pub async fn clear_unknown_loss(&self) -> Result<(), WalFailed> {
+        let (done, cleared) = oneshot::channel();
+        let done = Box::new(|result| drop(done.send(result)));
+        // If the writer has ended, the completion is dropped.
+        let _ = self.messages.send(Message::ClearUnknownLoss(done));
+        cleared.await.unwrap_or(Err(WalFailed::Closed))
+    }
+
+    /// Copies the directory of the log into a folder, durably. Full segments become hard links if the file system has
+    /// those. Appends wait meanwhile.
+    pub async fn copy_into(&self, folder: &Path) -> Result<(), DiskError> {
+        let (done, copied) = oneshot::channel();
+        let request = CopyRequest {
+            folder: folder.to_owned(),
+            done,
+        };
+        // If the writer has ended, the request is dropped.
+        let _ = self.messages.send(Message::Copy(request));
+        let closed = |_| DiskError::new(folder, io::Error::other(WalFailed::Closed));
+        copied.await.map_err(closed)?
     }
 
     /// Reads durable entries of a group, at least one and up to `limit_bytes`.

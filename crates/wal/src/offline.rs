@@ -6,7 +6,7 @@ use bytes::Bytes;
 use zonemq_world::World;
 
 use crate::error::OpenError;
-use crate::options::Progress;
+use crate::options::{Options, Progress};
 use crate::reader::{self, PartLocation, ReadError};
 use crate::record::GroupId;
 use crate::recovery::{self, Access};
@@ -36,14 +36,24 @@ impl<W: World> std::fmt::Debug for OfflineLog<W> {
 }
 
 impl<W: World> OfflineLog<W> {
-    /// Reads the whole log.
+    /// Reads the whole log. If it has no end mark, only [`OfflineLog::read_with`] notices each truncated segment.
     pub async fn read(
         world: &W,
         directory: &Path,
         progress: &Progress,
     ) -> Result<OfflineLog<W>, OpenError> {
-        let read = recovery::recover(world, directory, Access::ReadOnly, progress);
-        let (recovered, position) = read.await?;
+        let options = Options {
+            directory: directory.to_owned(),
+            segment_bytes: 0,
+            open_segments: OPEN_SEGMENTS,
+            progress: progress.clone(),
+        };
+        OfflineLog::read_with(world, options).await
+    }
+
+    /// Reads the whole log, which was written with these options.
+    pub async fn read_with(world: &W, options: Options) -> Result<OfflineLog<W>, OpenError> {
+        let (recovered, position) = recovery::recover(world, &options, Access::ReadOnly).await?;
         let sealed = position.sealed.iter().map(|sealed| sealed.length);
         let current = position.current.iter().map(|current| current.length);
         let lengths: Vec<u64> = sealed.chain(current).collect();
@@ -52,7 +62,7 @@ impl<W: World> OfflineLog<W> {
             recovered,
             segments: lengths.len(),
             bytes: lengths.iter().sum(),
-            shared: SharedIndex::new(disk, directory.to_owned(), entry_index, OPEN_SEGMENTS),
+            shared: SharedIndex::new(disk, options.directory, entry_index, OPEN_SEGMENTS),
         })
     }
 

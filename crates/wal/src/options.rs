@@ -17,6 +17,15 @@ pub struct Options {
     pub progress: Progress,
 }
 
+/// When the end mark is written. If a disk loses a write that the mark does not cover yet, that looks like a torn write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Marking {
+    /// Within 100 ms after each write, if a sync takes less than 50 ms.
+    Background,
+    /// Before each write is acknowledged, which takes a second sync.
+    EachWrite,
+}
+
 /// How many bytes must be read before a node can serve, and how many were read. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Progress(Arc<Counts>);

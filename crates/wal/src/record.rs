@@ -400,6 +400,17 @@ impl Header {
     }
 }
 
+/// Whether these damaged bytes were exactly one record: the length or the checksum in its header fits the rest.
+pub(crate) fn is_one_record(bytes: &[u8], seed: Seed) -> bool {
+    let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
+        return false;
+    };
+    (rest.len().saturating_sub(ALIGNMENT - 1)..=rest.len()).any(|length| {
+        u32_at(header, 8) as usize == length
+            || u32_at(header, 4) == crc32c::crc32c_append(seed.0, &rest[..length])
+    })
+}
+
 fn segments_of(bytes: &[u8]) -> Vec<SegmentId> {
     let (ids, _) = bytes.as_chunks::<8>();
     ids.iter()

@@ -4,27 +4,32 @@
 //! Of a segment with purged entries alone, only the message bodies matter, and they are read when they are needed: the
 //! summary of the segment has their locations. So the time to open a log does not grow with the backlog.
 
+mod losses;
+mod segment_files;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use zonemq_world::{Disk, DiskFile, OpenMode, World};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_world::{Disk, DiskFile, World};
 
+use crate::damage::DamageKind;
+use crate::end_mark::{MarkedSegment, files};
 use crate::entry_index::EntryIndex;
 use crate::error::{DiskError, OpenError};
 use crate::open_files::Readable;
-use crate::options::Progress;
-use crate::record::{GroupId, Record, Stored};
-use crate::replay::{DamagedWrite, Recovered};
-use crate::segment::{self, Contents, HeaderError, SegmentHeader, SegmentId};
-use crate::segment_file::{Current, Sealed, fill_with_zeros, is_leftover};
+use crate::options::Options;
+use crate::record::{GroupId, HEADER_BYTES, Stored};
+use crate::replay::Recovered;
+use crate::segment::{self, Contents, SegmentHeader, SegmentId};
+use crate::segment_file::{Current, Sealed, fill_with_zeros};
 use crate::summary::Summary;
-use crate::write_batch::{self, BatchRead, Tail};
-
-/// The opening record of a segment is within this many bytes.
-const OPENING_BYTES: usize = 256 << 10;
+use crate::write_batch::{self, Condition, Tail};
+use losses::Losses;
+use segment_files::{SegmentFiles, SegmentStart};
 
 /// What recovery may do besides reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,147 +45,99 @@ pub(crate) struct Position<F> {
     pub(crate) sealed: Vec<Sealed>,
     /// `None` if the directory is empty.
     pub(crate) current: Option<Current<F>>,
+    /// Whether the end of the current segment is missing, so that it must not be continued.
+    pub(crate) is_truncated: bool,
     /// How far the segment before the current one was written.
     pub(crate) previous_end: u64,
     pub(crate) entry_index: EntryIndex,
     /// Encoded summaries that were missing.
     pub(crate) summaries: Vec<(SegmentId, Vec<u8>)>,
+    /// The sequence number of the latest end mark; 0 if there is none.
+    pub(crate) mark_sequence: u64,
+    /// This and the following fields are for the next [mark](crate::end_mark::EndMark).
+    pub(crate) last_write: u32,
+    pub(crate) unknown_losses: Vec<MarkedSegment>,
+    pub(crate) known_damage: Vec<(SegmentId, u64)>,
 }
 
 type File<W> = <<W as World>::Disk as Disk>::File;
 
-/// What is known of a segment before its records are read.
-struct SegmentStart {
-    id: SegmentId,
-    header: SegmentHeader,
-    length: u64,
-    /// Whether both copies of the header are intact.
-    header_is_intact: bool,
-    /// `None` if the opening cannot be read, or does not exist yet.
-    opening: Option<Opening>,
-}
-
-struct Opening {
-    previous_end: u64,
-    segments: Vec<SegmentId>,
-    /// The last purged entry of each group at that time.
-    purged: BTreeMap<GroupId, u64>,
-}
-
 /// Reads the log.
 pub(crate) async fn recover<W: World>(
     world: &W,
-    directory: &Path,
+    options: &Options,
     access: Access,
-    progress: &Progress,
 ) -> Result<(Recovered, Position<File<W>>), OpenError> {
-    let ids = list_segments(world, directory, access)
-        .await
-        .map_err(|source| DiskError::new(directory, source))?;
-    let mut recovery = Recovery {
-        world,
+    let (disk, directory, progress) = (world.disk(), &*options.directory, &options.progress);
+    let files = SegmentFiles {
+        disk,
         directory,
         access,
-        recovered: Recovered::default(),
+    };
+    let ids = files.list().await;
+    let ids = ids.map_err(|source| DiskError::new(directory, source))?;
+    let (mark_sequence, mark) = files::load(disk, directory).await?.unzip();
+    let mut recovery = Recovery {
+        world,
+        files,
+        recovered: Recovered {
+            has_end_mark: mark.is_some(),
+            ..Recovered::default()
+        },
+        losses: Losses::new(mark.filter(|_| checks_end()), ids.last().copied()),
         position: Position {
             sealed: Vec::new(),
             current: None,
+            is_truncated: false,
             previous_end: 0,
             entry_index: EntryIndex::default(),
             summaries: Vec::new(),
+            mark_sequence: mark_sequence.unwrap_or(0),
+            last_write: 0,
+            unknown_losses: Vec::new(),
+            known_damage: Vec::new(),
         },
-        latest: None,
         expected: BTreeSet::new(),
+        may_lack_retirements: false,
         without_summary: Vec::new(),
     };
-    let mut segments = VecDeque::new();
-    for id in ids {
-        segments.push_back(recovery.read_head(id).await?);
-    }
-    let latest = segments.back().and_then(|latest| latest.opening.as_ref());
+    let mut segments = recovery.read_starts(ids).await?;
+    let latest = segments.iter().rev().find_map(|it| it.opening.as_ref());
     let purged = latest.map_or_else(BTreeMap::new, |opening| opening.purged.clone());
-    progress.add_total(segments.iter().map(|segment| segment.length).sum());
+    progress.add_total(segments.iter().map(SegmentStart::bytes).sum());
     // After the first segment with entries that are not purged, all segments are read, because a truncation may remove
     // entries.
     let mut all_is_purged = access == Access::ReadWrite;
     while let Some(segment) = segments.pop_front() {
-        let (id, length) = (segment.id, segment.length);
         if !segment.header_is_intact && access == Access::ReadOnly {
-            let (segment, offset) = (id, 0);
-            let damage = &mut recovery.recovered.damage;
-            damage.push(DamagedWrite { segment, offset });
+            recovery
+                .losses
+                .report(segment.id(), 0, DamageKind::Unreadable);
         }
-        let Some(next) = segments.front() else {
-            recovery.take_last(segment).await?;
-            progress.add_done(length);
-            break;
-        };
-        let opening = next.opening.as_ref().filter(|_| next.id == id.next());
-        let end = opening.and_then(|opening| usize::try_from(opening.previous_end).ok());
-        match load_summary(world, directory, &segment).await {
-            Some(summary) if all_is_purged && is_purged(&summary, &purged) => {
-                recovery.pass(segment, summary);
-            }
-            summary => {
-                let damage = recovery.recovered.damage.len();
-                let header = segment.header;
-                recovery.take(segment, Tail::Durable { end }).await?;
-                if summary.is_none() && recovery.recovered.damage.len() == damage {
-                    recovery.without_summary.push(header);
-                }
-                all_is_purged &= recovery.position.is_purged(id, &purged);
-            }
+        recovery.begin(&segment);
+        if let Some(next) = segments.front() {
+            let skipped = all_is_purged.then_some(&purged);
+            recovery.take_sealed(&segment, next, skipped).await?;
+            all_is_purged &= recovery.position.is_purged(segment.id(), &purged);
+        } else {
+            recovery.take_last(&segment, options.segment_bytes).await?;
         }
-        recovery.seal();
-        progress.add_done(length);
+        progress.add_done(segment.bytes());
     }
     recovery.remove_what_was_retired().await?;
-    recovery.summarize();
-    for log in recovery.recovered.groups.values_mut() {
-        log.finish();
-    }
-    Ok((recovery.recovered, recovery.position))
+    Ok(recovery.finish())
 }
 
-/// Lists the segments in order. Unfinished files, and summaries without a segment, are removed.
-async fn list_segments<W: World>(
-    world: &W,
-    directory: &Path,
-    access: Access,
-) -> io::Result<Vec<SegmentId>> {
-    let disk = world.disk();
-    if access == Access::ReadWrite {
-        disk.create_dir_all(directory).await?;
-    }
-    let names = disk.list(directory).await?;
-    let mut ids: Vec<SegmentId> = names
-        .iter()
-        .filter_map(|name| SegmentId::of_file_name(name))
-        .collect();
-    ids.sort_unstable();
-    let is_useless = |name: &&String| {
-        let summarized = SegmentId::of_summary_name(name);
-        is_leftover(name) || summarized.is_some_and(|id| ids.binary_search(&id).is_err())
-    };
-    for name in names.iter().filter(is_useless) {
-        if access == Access::ReadWrite {
-            disk.remove(&directory.join(name)).await?;
-        }
-    }
-    Ok(ids)
-}
-
-/// Loads the summary of a segment, if there is a valid one.
-async fn load_summary<W: World>(
-    world: &W,
-    directory: &Path,
-    segment: &SegmentStart,
-) -> Option<Summary> {
-    let path = directory.join(segment.id.summary_name());
-    let file = world.disk().open(&path, OpenMode::Read).await.ok()?;
-    let length = usize::try_from(file.len().await.ok()?).ok()?;
-    let summary = Summary::decode(&file.read_at(0, length).await.ok()?, &segment.header)?;
-    (summary.length == segment.length).then_some(summary)
+/// Whether a lost end of the log is noticed. That would also hide the other bugs that lose writes.
+fn checks_end() -> bool {
+    let bugs = [
+        Bug::LostEndUnnoticed,
+        Bug::DamageCutOff,
+        Bug::DirectorySyncSkipped,
+        Bug::SyncErrorIgnored,
+        Bug::SyncSkipped,
+    ];
+    !bugs.into_iter().any(is_injected)
 }
 
 /// Whether all entries of a segment are purged.
@@ -199,216 +156,200 @@ impl<F> Position<F> {
     }
 }
 
-/// Returns the opening of a segment, if it has one.
-fn opening_of(header: &SegmentHeader, begin: &Bytes) -> Option<Opening> {
-    let start = segment::records_start();
-    let records = match write_batch::read(begin, start, header.seed(), Tail::MayBeTorn) {
-        BatchRead::Nothing => Vec::new(),
-        BatchRead::Complete(write) | BatchRead::Damaged(write) => write.records,
-    };
-    let purged = records.iter().filter_map(|(_, stored)| match stored {
-        Stored::Record(Record::PurgeThrough { group, index, .. }) => Some((*group, *index)),
-        Stored::Opening { .. } | Stored::Retired { .. } | Stored::Record(_) => None,
-    });
-    let purged: BTreeMap<GroupId, u64> = purged.collect();
-    records.into_iter().find_map(|(_, stored)| match stored {
-        Stored::Opening {
-            previous_end,
-            segments,
-        } => Some(Opening {
-            previous_end,
-            segments,
-            purged: purged.clone(),
-        }),
-        Stored::Retired { .. } | Stored::Record(_) => None,
-    })
-}
-
 /// The state of the recovery.
 struct Recovery<'w, W: World> {
     world: &'w W,
-    directory: &'w Path,
-    access: Access,
+    files: SegmentFiles<'w, W::Disk>,
     recovered: Recovered,
+    losses: Losses,
     position: Position<File<W>>,
-    /// The segment that was read last.
-    latest: Option<Sealed>,
     /// The segments that must exist: those in the latest opening, except for those that were retired since.
     expected: BTreeSet<SegmentId>,
+    /// Whether records are lost that may have retired some of them.
+    may_lack_retirements: bool,
     without_summary: Vec<SegmentHeader>,
 }
 
 /// The last batch of a segment. It can be read, but may not be durable: after a failed fdatasync, the page cache shows
 /// the data until the power fails.
-struct LastWrite {
+struct LastWrite<'b> {
     start: u64,
-    bytes: Bytes,
+    bytes: &'b [u8],
 }
 
 impl<W: World> Recovery<'_, W> {
-    fn path(&self, id: SegmentId) -> PathBuf {
-        self.directory.join(id.file_name())
-    }
-
-    /// Opens a segment temporarily, because there may be more segments than a process may have open.
-    async fn open(&self, id: SegmentId) -> io::Result<File<W>> {
-        let mode = match self.access {
-            Access::ReadWrite => OpenMode::ReadWrite,
-            Access::ReadOnly => OpenMode::Read,
-        };
-        self.world.disk().open(&self.path(id), mode).await
-    }
-
-    /// Reads the start of a segment.
-    async fn read_head(&self, id: SegmentId) -> Result<SegmentStart, OpenError> {
-        let path = self.path(id);
-        let load = async {
-            let file = self.open(id).await?;
-            let length = file.len().await?;
-            let begin =
-                usize::try_from(length).map_or(OPENING_BYTES, |length| length.min(OPENING_BYTES));
-            let begin = file.read_at(0, begin).await?;
-            Ok((file, length, Bytes::from(begin)))
-        };
-        let (file, length, begin) = load.await.map_err(|source| DiskError::new(&path, source))?;
-        let (header, header_is_intact) =
-            SegmentHeader::decode(id, &begin).map_err(|error| match error {
-                HeaderError::NotASegment => OpenError::NotASegment { path: path.clone() },
-                HeaderError::Version(version) => OpenError::Version {
-                    path: path.clone(),
-                    version,
-                },
-            })?;
-        if !header_is_intact && self.access == Access::ReadWrite {
-            tracing::warn!(segment = %path.display(), "one copy of the header is damaged: restoring it");
-            let repair = async {
-                file.write_at(0, &header.encode()).await?;
-                file.sync_data().await
-            };
-            repair
-                .await
-                .map_err(|source| DiskError::new(&path, source))?;
+    /// Reads the start of each segment. If the newest one is missing, an empty one takes its place.
+    async fn read_starts(&self, ids: Vec<SegmentId>) -> Result<VecDeque<SegmentStart>, OpenError> {
+        let marked = self.losses.marked_header();
+        let mut segments = VecDeque::new();
+        for id in ids {
+            segments.push_back(self.files.read_start(id, marked).await?);
         }
-        Ok(SegmentStart {
-            id,
-            header,
-            length,
-            header_is_intact,
-            opening: opening_of(&header, &begin),
-        })
+        let missing = match (marked, segments.back()) {
+            (Some(marked), last) if Some(marked.id) > last.map(SegmentStart::id) => Some(marked),
+            // A segment gets its summary only when the next one exists.
+            (None, Some(last)) if checks_end() && self.files.summary(last).await.is_some() => {
+                Some(SegmentHeader::new(last.id().next(), self.world.random()))
+            }
+            _ => None,
+        };
+        if let Some(header) = missing {
+            segments.push_back(self.files.replace_missing(header).await?);
+        }
+        Ok(segments)
     }
 
-    /// Replays the last segment, which will be continued.
-    async fn take_last(&mut self, segment: SegmentStart) -> Result<(), OpenError> {
-        let header = segment.header;
-        let (file, last_write) = self.take(segment, Tail::MayBeTorn).await?;
-        let Some(latest) = self.latest.take() else {
-            return Ok(());
+    /// Adds a segment, whose records follow.
+    fn begin(&mut self, segment: &SegmentStart) {
+        if let Some(opening) = &segment.opening {
+            self.expected = opening.segments.iter().copied().collect();
+            self.may_lack_retirements = false;
+        }
+        self.expected.insert(segment.id());
+        let seed = segment.header.seed();
+        self.position.entry_index.add_segment(segment.id(), seed);
+    }
+
+    /// Replays a full segment, or only its summary if all its entries are among the `skipped` ones.
+    async fn take_sealed(
+        &mut self,
+        segment: &SegmentStart,
+        next: &SegmentStart,
+        skipped: Option<&BTreeMap<GroupId, u64>>,
+    ) -> Result<(), OpenError> {
+        let (id, header, length) = (segment.id(), segment.header, segment.bytes());
+        let marked_length = self.losses.marked_length(header);
+        // Without the next opening, the latest votes may be only in this segment.
+        let skipped = skipped.filter(|_| marked_length.is_none() && next.opening.is_some());
+        let end = match self.files.summary(segment).await {
+            Some(summary)
+                if summary.length == length
+                    && skipped.is_some_and(|it| is_purged(&summary, it)) =>
+            {
+                let end = summary.end;
+                self.position.entry_index.note_summary(id, summary);
+                end
+            }
+            summary => {
+                let opening = next.opening.as_ref().filter(|_| next.id() == id.next());
+                let end = opening.map(|opening| opening.previous_end);
+                let end = end.or(summary.as_ref().map(|summary| summary.end));
+                let end = end.and_then(|end| usize::try_from(end).ok());
+                let bytes = self.files.read(segment).await?;
+                let contents = segment::read(&header, &bytes, Tail::Durable { end });
+                let (end, damage) = (contents.end as u64, self.losses.damage.len());
+                let full_length = marked_length.or(summary.as_ref().map(|it| it.length));
+                self.replay(segment, full_length.unwrap_or(length), contents);
+                if summary.is_none() && self.losses.damage.len() == damage {
+                    self.without_summary.push(header);
+                }
+                end
+            }
         };
-        if self.access == Access::ReadWrite {
-            let durable = self.make_durable(&file, &last_write, &latest).await;
-            durable.map_err(|source| DiskError::new(&self.path(latest.id), source))?;
+        self.position.previous_end = end;
+        self.position.sealed.push(Sealed { id, length, end });
+        Ok(())
+    }
+
+    /// Replays the last segment, which will be continued. Without a mark, it should have `usual_length`.
+    async fn take_last(
+        &mut self,
+        segment: &SegmentStart,
+        usual_length: u64,
+    ) -> Result<(), OpenError> {
+        let (id, header) = (segment.id(), segment.header);
+        let marked = self.losses.marked_end(header);
+        let marked = marked
+            .and_then(|end| usize::try_from(end).ok())
+            .unwrap_or(0);
+        let bytes = self.files.read(segment).await?;
+        let contents = segment::read(&header, &bytes, Tail::MayBeTorn { marked });
+        let (start, end) = (contents.last_write_start, contents.end);
+        let marked_length = self.losses.marked_length(header);
+        let full_length = marked_length.unwrap_or(usual_length).max(end as u64);
+        // A file that has lost only unused space can be continued.
+        let is_truncated = segment.bytes() < full_length
+            && !ends_with_unused_space(&bytes, end)
+            && (checks_end() || bytes.len() < end);
+        let length = if is_truncated {
+            full_length
+        } else {
+            segment.bytes()
+        };
+        self.replay(segment, marked_length.unwrap_or(length), contents);
+        if is_truncated {
+            self.losses.add_unknown(MarkedSegment { header, length });
+            self.may_lack_retirements = true;
+        }
+        self.position.is_truncated = is_truncated;
+        self.position.last_write = write_batch::checksum_at(&bytes, start);
+        if segment.length.is_none() && self.files.access == Access::ReadOnly {
+            return Ok(());
+        }
+        let file = self.files.open(id).await.map_err(self.files.error(id))?;
+        if self.files.access == Access::ReadWrite {
+            let last_write = LastWrite {
+                start: start as u64,
+                bytes: bytes.get(start..end).unwrap_or_default(),
+            };
+            let unused = if is_truncated {
+                0..0
+            } else {
+                end as u64..length
+            };
+            let durable = self.make_durable(&file, &last_write, unused).await;
+            durable.map_err(self.files.error(id))?;
         }
         let seed = header.seed();
         self.position.current = Some(Current {
             header,
-            length: latest.length,
+            length,
             file: Arc::new(Readable { file, seed }),
-            end: latest.end,
+            end: end as u64,
         });
         Ok(())
     }
 
-    /// Replays a segment, which becomes the latest one.
-    async fn take(
-        &mut self,
-        segment: SegmentStart,
-        tail: Tail,
-    ) -> Result<(File<W>, LastWrite), OpenError> {
-        let id = segment.id;
-        let length = usize::try_from(segment.length).unwrap_or(usize::MAX);
-        let load = async {
-            let file = self.open(id).await?;
-            let bytes = file.read_at(0, length).await?;
-            Ok((file, Bytes::from(bytes)))
-        };
-        let path = self.path(id);
-        let (file, bytes) = load.await.map_err(|source| DiskError::new(&path, source))?;
-        let contents = segment::read(&segment.header, &bytes, tail);
-        for &offset in &contents.damaged {
-            tracing::error!(segment = %path.display(), offset, "a write that was durable is damaged");
-            self.recovered.damage.push(DamagedWrite {
-                segment: id,
-                offset,
-            });
+    /// Reports the damage of a segment that should have this length, and replays its writes.
+    fn replay(&mut self, segment: &SegmentStart, length: u64, contents: Contents) {
+        let (id, header) = (segment.id(), segment.header);
+        for &offset in contents.damaged.iter().filter(|it| **it < segment.bytes()) {
+            self.losses.report(id, offset, DamageKind::Unreadable);
         }
-        let last_write = LastWrite {
-            start: contents.last_write_start as u64,
-            bytes: bytes.slice(contents.last_write_start..contents.end),
-        };
-        self.begin(segment, contents.end as u64);
-        self.replay(contents, id);
-        Ok((file, last_write))
-    }
-
-    /// Skips a segment that is not needed now.
-    fn pass(&mut self, segment: SegmentStart, summary: Summary) {
-        let id = segment.id;
-        self.begin(segment, summary.end);
-        self.position.entry_index.note_summary(id, summary);
-    }
-
-    /// Makes a segment the latest one.
-    fn begin(&mut self, segment: SegmentStart, end: u64) {
-        if let Some(opening) = segment.opening {
-            self.expected = opening.segments.into_iter().collect();
-            if self
-                .position
-                .sealed
-                .last()
-                .is_some_and(|last| last.id.next() == segment.id)
-            {
-                self.position.previous_end = opening.previous_end;
+        match segment.length {
+            None => self.losses.report(id, 0, DamageKind::Missing),
+            Some(found) if found < length.max(contents.end as u64) => {
+                self.losses.report(id, found, DamageKind::Truncated);
             }
+            Some(_) => {}
         }
-        self.expected.insert(segment.id);
-        let seed = segment.header.seed();
-        self.position.entry_index.add_segment(segment.id, seed);
-        self.latest = Some(Sealed {
-            id: segment.id,
-            length: segment.length,
-            end,
-        });
-    }
-
-    fn replay(&mut self, contents: Contents, segment: SegmentId) {
+        self.losses.before_replay(header);
         for write in contents.writes {
-            for (offset, stored) in write.records {
+            for (offset, stored) in &write.records {
                 match stored {
                     Stored::Opening { .. } => {}
                     Stored::Retired { segments } => {
                         for id in segments {
-                            self.expected.remove(&id);
+                            self.expected.remove(id);
                         }
                     }
                     Stored::Record(record) => {
-                        self.position.entry_index.note(&record, segment, offset);
+                        self.position.entry_index.note(record, id, *offset);
                         let log = self.recovered.groups.entry(record.group()).or_default();
-                        log.replay(&record);
+                        log.replay(record);
                     }
                 }
             }
-            for last_entry in write.last_entries {
+            for last_entry in write.unreadable_last_entries() {
                 let log = self.recovered.groups.entry(last_entry.group).or_default();
-                log.note_last_entry(last_entry);
+                log.note_last_entry(*last_entry);
             }
-        }
-    }
-
-    fn seal(&mut self) {
-        if let Some(latest) = self.latest.take() {
-            self.position.previous_end = latest.end;
-            self.position.sealed.push(latest);
+            self.may_lack_retirements |= write.condition == Condition::RecordsLost;
+            if checks_end() {
+                let segment = MarkedSegment { header, length };
+                self.losses
+                    .after_write(segment, &write, &mut self.recovered);
+            }
         }
     }
 
@@ -418,22 +359,26 @@ impl<W: World> Recovery<'_, W> {
     async fn make_durable(
         &self,
         file: &File<W>,
-        last_write: &LastWrite,
-        latest: &Sealed,
+        last_write: &LastWrite<'_>,
+        unused: Range<u64>,
     ) -> io::Result<()> {
-        file.write_at(last_write.start, &last_write.bytes).await?;
-        fill_with_zeros(file, latest.end, latest.length).await?;
+        if !last_write.bytes.is_empty() {
+            file.write_at(last_write.start, last_write.bytes).await?;
+        }
+        fill_with_zeros(file, unused.start, unused.end).await?;
         file.sync_data().await?;
-        self.world.disk().sync_dir(self.directory).await
+        self.world.disk().sync_dir(self.files.directory).await
     }
 
     /// Removes retired segments. A crash may have happened between the record that retires a segment and the removal of
     /// its file.
     async fn remove_what_was_retired(&mut self) -> Result<(), OpenError> {
         let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
-        if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
+        if let Some(missing) = self.expected.iter().find(|id| !is_there(id))
+            && !self.may_lack_retirements
+        {
             return Err(OpenError::SegmentMissing {
-                path: self.path(*missing),
+                path: self.files.path(*missing),
             });
         }
         let (sealed, retired): (Vec<Sealed>, Vec<Sealed>) =
@@ -442,14 +387,33 @@ impl<W: World> Recovery<'_, W> {
                 .partition(|segment| self.expected.contains(&segment.id));
         self.position.sealed = sealed;
         for segment in retired {
-            let path = self.path(segment.id);
+            let path = self.files.path(segment.id);
             self.position.entry_index.remove_segments(&[segment.id]);
-            if self.access == Access::ReadWrite {
+            if self.files.access == Access::ReadWrite {
                 let removed = self.world.disk().remove(&path).await;
                 removed.map_err(|source| DiskError::new(&path, source))?;
             }
         }
         Ok(())
+    }
+
+    /// Works out what each group has and lacks.
+    fn finish(mut self) -> (Recovered, Position<File<W>>) {
+        let entry_index = &mut self.position.entry_index;
+        for (group, log) in &mut self.recovered.groups {
+            for stale in log.remove_stale().into_iter().rev() {
+                entry_index.forget(*group, stale.index);
+            }
+            log.find_gap();
+        }
+        self.position.known_damage = self
+            .losses
+            .known_damage(|id| entry_index.seed(id).is_some());
+        self.position.unknown_losses = self.losses.unknown_losses();
+        self.summarize();
+        self.recovered.has_unknown_loss = !self.position.unknown_losses.is_empty();
+        self.recovered.damage = self.losses.damage;
+        (self.recovered, self.position)
     }
 
     /// Creates summaries that are missing because of a crash or damage.
@@ -468,4 +432,10 @@ impl<W: World> Recovery<'_, W> {
             self.position.summaries.extend(encoded);
         }
     }
+}
+
+/// Whether the place of the next write exists, and nothing was written from there on.
+fn ends_with_unused_space(segment: &Bytes, end: usize) -> bool {
+    let rest = segment.get(end..).unwrap_or_default();
+    rest.len() >= HEADER_BYTES && rest.iter().all(|byte| *byte == 0)
 }

@@ -1,12 +1,13 @@
-//! Replays records to the state of each group's log: the result of a recovery, and what the writer must carry from
-//! segment to segment.
+//! Replays records to the state of each group's log: the result of a recovery.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
+use crate::damage::DamagedWrite;
+use crate::end_mark::MarkedGroup;
+use crate::entry_ids::{EntryId, EntryIds};
 use crate::record::{GroupId, Record};
-use crate::segment::SegmentId;
 use crate::write_batch::LastEntry;
 
 /// What the log had when it was opened.
@@ -14,18 +15,13 @@ use crate::write_batch::LastEntry;
 pub struct Recovered {
     /// The logs by group. A group without any record is missing.
     pub groups: BTreeMap<GroupId, RecoveredGroup>,
-    /// Batches that were durable and are damaged now. Live data in them is either reported in [`RecoveredGroup::lost`],
-    /// or belongs to purged entries.
+    /// Places that were durable and are damaged now. Unless the loss is unknown, live data in them is either reported in
+    /// [`RecoveredGroup::lost`], or belongs to purged entries.
     pub damage: Vec<DamagedWrite>,
-}
-
-/// The start of a damaged batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DamagedWrite {
-    /// The segment.
-    pub segment: SegmentId,
-    /// The offset in it, in bytes.
-    pub offset: u64,
+    /// Whether writes may be lost that no end mark has covered. Any group may then lack entries and votes.
+    pub has_unknown_loss: bool,
+    /// Whether an end mark could be read. Releases before 0.4.0 write none.
+    pub has_end_mark: bool,
 }
 
 /// The log of one group.
@@ -41,16 +37,14 @@ pub struct RecoveredGroup {
     /// The last entry that this log ever had, if it is not the last of `entries`. The entries between are damaged. They
     /// were durable, so they may have been acknowledged.
     pub lost: Option<EntryId>,
-    /// The last entry according to the heads of the batches.
-    last_entry: Option<EntryId>,
-}
-
-/// Identifies an entry of a group's log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "plain data")]
-pub struct EntryId {
-    pub term: u64,
-    pub index: u64,
+    /// The intact entries after the first damaged one. They can be read until an earlier entry is appended.
+    pub after_gap: VecDeque<EntryId>,
+    /// Whether the segments have lost the latest vote, so that `vote` is from the end mark.
+    pub is_vote_restored: bool,
+    /// The entries that the log should have.
+    ids: EntryIds,
+    /// Whether records are lost since the last entry, which may have replaced it.
+    is_last_in_doubt: bool,
 }
 
 /// An entry of a group's log.
@@ -69,13 +63,24 @@ impl RecoveredGroup {
             Record::Entry { term, index, .. } => {
                 self.truncate_from(*index);
                 let (term, index) = (*term, *index);
+                // The same term proves that both entries are from one log.
+                if std::mem::take(&mut self.is_last_in_doubt)
+                    && let Some(last) = self.ids.last()
+                    && last.term != term
+                    && last.index + 1 == index
+                {
+                    self.ids.truncate_from(last.index);
+                }
+                self.ids.push(EntryId { term, index });
                 self.entries.push_back(EntryId { term, index });
             }
-            Record::Vote { payload, .. } => self.vote = Some(payload.clone()),
+            Record::Vote { payload, .. } => {
+                self.vote = Some(payload.clone());
+                self.is_vote_restored = false;
+            }
             Record::Note { payload, .. } => self.note = Some(payload.clone()),
             Record::TruncateAfter { index, .. } => {
                 self.truncate_from(index.map_or(0, |index| index + 1));
-                self.last_entry = None;
             }
             Record::PurgeThrough { index, payload, .. } => {
                 while let Some(first) = self.entries.front()
@@ -83,19 +88,61 @@ impl RecoveredGroup {
                 {
                     self.entries.pop_front();
                 }
+                self.ids.purge_through(*index);
                 self.purged = Some((*index, payload.clone()));
             }
             Record::Retained { .. } => {}
         }
     }
 
-    /// Records the last entry of a batch.
-    pub(crate) fn note_last_entry(&mut self, last_entry: LastEntry) {
-        let (term, index) = (last_entry.term, last_entry.index);
-        self.last_entry = Some(EntryId { term, index });
+    /// Whether this is known to be an entry of the log, readable or not.
+    pub fn should_have(&self, entry: EntryId) -> bool {
+        self.ids.contains(entry)
+    }
+
+    /// Replays records that were appended to repair this log, and updates what is missing.
+    pub fn replay_repair(&mut self, records: &[Record]) {
+        self.entries.append(&mut self.after_gap);
+        self.is_last_in_doubt = false;
+        for record in records {
+            self.replay(record);
+        }
+        self.find_gap();
+    }
+
+    /// Records the last entry of a damaged batch.
+    pub(crate) fn note_last_entry(&mut self, LastEntry { term, index, .. }: LastEntry) {
+        self.ids.push(EntryId { term, index });
+    }
+
+    /// Records that unknown records are lost here.
+    pub(crate) fn doubt_last_entry(&mut self) {
+        self.is_last_in_doubt = true;
+    }
+
+    /// Takes over the state from the end mark, at the position of that mark.
+    pub(crate) fn apply_mark(&mut self, group: GroupId, marked: MarkedGroup) {
+        let is_vote_lost = self.vote != marked.vote;
+        marked
+            .records(group)
+            .for_each(|record| self.replay(&record));
+        self.is_vote_restored = is_vote_lost;
+        self.is_last_in_doubt = false;
+        self.ids = marked.ids;
+    }
+
+    /// The state for the next end mark.
+    pub(crate) fn marked(&self) -> MarkedGroup {
+        MarkedGroup {
+            vote: self.vote.clone(),
+            note: self.note.clone(),
+            purged: self.purged.clone(),
+            ids: self.ids.clone(),
+        }
     }
 
     fn truncate_from(&mut self, index: u64) {
+        self.ids.truncate_from(index);
         while let Some(last) = self.entries.back()
             && last.index >= index
         {
@@ -103,15 +150,20 @@ impl RecoveredGroup {
         }
     }
 
-    /// Cuts the log before the first missing entry, after everything was replayed. Gaps below the purged index are
-    /// fine, because those segments may have been removed.
-    pub(crate) fn finish(&mut self) {
+    /// Removes and returns the entries that a lost record has truncated, after everything was replayed.
+    pub(crate) fn remove_stale(&mut self) -> Vec<EntryId> {
         let purged = self.purged.as_ref().map(|(index, _)| *index);
-        while let Some(first) = self.entries.front()
-            && Some(first.index) <= purged
-        {
-            self.entries.pop_front();
-        }
+        self.entries.retain(|entry| Some(entry.index) > purged);
+        let entries = self.entries.iter().copied();
+        let stale = entries.filter(|entry| !self.ids.contains(*entry)).collect();
+        self.entries.retain(|entry| self.ids.contains(*entry));
+        stale
+    }
+
+    /// Cuts the log before the first missing entry. Gaps below the purged index are fine, because those segments may
+    /// have been removed.
+    pub(crate) fn find_gap(&mut self) {
+        let purged = self.purged.as_ref().map(|(index, _)| *index);
         let mut expected = purged.map_or(0, |purged| purged + 1);
         let is_next = |entry: &&EntryId| {
             let is_next = entry.index == expected;
@@ -119,13 +171,9 @@ impl RecoveredGroup {
             is_next
         };
         let whole = self.entries.iter().take_while(is_next).count();
-        let beyond = self.entries.split_off(whole);
+        self.after_gap = self.entries.split_off(whole);
         let end = self.entries.back().map(|last| last.index).or(purged);
-        self.lost = [self.last_entry, beyond.back().copied()]
-            .into_iter()
-            .flatten()
-            .filter(|last| Some(last.index) > end)
-            .max_by_key(|last| last.index);
+        self.lost = self.ids.last().filter(|last| Some(last.index) > end);
     }
 }
 
@@ -174,7 +222,7 @@ mod tests {
             let group = GROUP;
             log.note_last_entry(LastEntry { group, term, index });
         }
-        log.finish();
+        log.find_gap();
         let indexes = log.entries.iter().map(|entry| entry.index).collect();
         (indexes, log.lost.map(|lost| lost.index))
     }
@@ -216,7 +264,7 @@ mod tests {
         log.note_last_entry(LastEntry { group, term, index });
         let index = Some(0);
         log.replay(&Record::TruncateAfter { group, index });
-        log.finish();
+        log.find_gap();
         assert_eq!((log.entries.len(), log.lost), (1, None));
     }
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use zonemq_world::Random;
 
 use crate::record::Seed;
-use crate::write_batch::{self, BatchRead, Tail, WriteBatch};
+use crate::write_batch::{self, Condition, Tail, WriteBatch};
 
 /// Numbers the segments from 1 in the order in which they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,7 +78,6 @@ impl SegmentHeader {
         }
     }
 
-    #[cfg(test)]
     pub(crate) fn with_salt(id: SegmentId, salt: u64) -> Self {
         SegmentHeader { id, salt }
     }
@@ -190,14 +189,12 @@ pub(crate) fn read(header: &SegmentHeader, bytes: &Bytes, tail: Tail) -> Content
     };
     loop {
         let start = contents.end;
-        let write = match write_batch::read(bytes, start, header.seed(), tail) {
-            BatchRead::Nothing => return contents,
-            BatchRead::Complete(write) => write,
-            BatchRead::Damaged(write) => {
-                contents.damaged.push(start as u64);
-                write
-            }
+        let Some(write) = write_batch::read(bytes, start, header.seed(), tail) else {
+            return contents;
         };
+        if write.condition != Condition::Intact {
+            contents.damaged.push(start as u64);
+        }
         contents.last_write_start = start;
         contents.end = write.end;
         contents.writes.push(write);

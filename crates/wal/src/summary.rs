@@ -11,6 +11,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::fields::{put_count, put_u32, take_u32, take_u64};
 use crate::record::GroupId;
 use crate::segment::SegmentHeader;
 
@@ -108,27 +109,6 @@ impl Summary {
             groups,
         })
     }
-}
-
-fn put_u32(into: &mut Vec<u8>, number: u32) {
-    into.extend(number.to_le_bytes());
-}
-
-fn put_count(into: &mut Vec<u8>, count: usize) {
-    // A segment is smaller than 4 GiB, and each of these takes up bytes in it.
-    put_u32(into, u32::try_from(count).unwrap_or(u32::MAX));
-}
-
-fn take_u32(from: &mut &[u8]) -> Option<u32> {
-    let (number, rest) = from.split_first_chunk()?;
-    *from = rest;
-    Some(u32::from_le_bytes(*number))
-}
-
-fn take_u64(from: &mut &[u8]) -> Option<u64> {
-    let (number, rest) = from.split_first_chunk()?;
-    *from = rest;
-    Some(u64::from_le_bytes(*number))
 }
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
 //! A batch: records that are written together and become durable together.
 //!
 //! ```text
-//! | head: bytes of the write; last entry of each group; checksum of each sector | records | end |
+//! | head: bytes of the write; last entry of each group; checksum of each sector | records | trailer |
 //! ```
 //!
 //! A batch counts as a whole or not at all. At the end of the log, a torn write must be distinguished from damage to a
 //! batch that was durable. The file was full of zeros before. So if a crash has kept back a sector, that sector is
-//! still zero, and if the write ended early, the end mark is missing. In a damaged batch no sector is missing, but one
+//! still zero, and if the write ended early, the trailer is missing. In a damaged batch no sector is missing, but one
 //! has wrong data.
 
+use std::iter::successors;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -20,7 +21,7 @@ use crate::record::{
 
 /// A disk writes a sector completely, not at all, or only its first bytes.
 pub(crate) const SECTOR_BYTES: usize = 512;
-/// The end mark of a batch. None of its bytes is zero.
+/// The trailer of a batch. None of its bytes is zero.
 const END: [u8; 8] = *b"\xe7zq-end\xe7";
 pub(crate) const END_BYTES: usize = END.len();
 const LAST_ENTRY_BYTES: usize = 4 + 8 + 8;
@@ -124,21 +125,25 @@ fn sectors(region: Range<usize>) -> impl Iterator<Item = Range<usize>> {
 /// What is known about the end of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tail {
-    /// The last batch may be torn by a crash.
-    MayBeTorn,
+    /// The last batch may be torn by a crash, unless it begins before this offset from the end mark.
+    MayBeTorn { marked: usize },
     /// Everything was durable before the next segment was started, which may have recorded the end.
     Durable { end: Option<usize> },
 }
 
-/// What was found at the position of a batch.
-#[derive(Debug)]
-pub(crate) enum BatchRead {
-    /// No batch, or a torn write that was never acknowledged.
-    Nothing,
-    /// An intact batch.
-    Complete(WriteBatch),
-    /// A batch that was durable and is damaged now, with the records that can still be read.
-    Damaged(WriteBatch),
+impl Tail {
+    /// Nothing is known.
+    pub(crate) const UNMARKED: Tail = Tail::MayBeTorn { marked: 0 };
+}
+
+/// How much of a durable batch can be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Condition {
+    Intact,
+    /// The rest shows what is missing: small records have a second copy, and the head names the last entries.
+    OneRecordLost,
+    /// Anything may be missing, including further batches.
+    RecordsLost,
 }
 
 /// A batch that was read.
@@ -146,9 +151,32 @@ pub(crate) enum BatchRead {
 pub(crate) struct WriteBatch {
     /// The position of the next batch.
     pub(crate) end: usize,
-    pub(crate) last_entries: Vec<LastEntry>,
+    pub(crate) condition: Condition,
+    /// See [`checksum_at`].
+    pub(crate) checksum: u32,
+    last_entries: Vec<LastEntry>,
     /// The records with the offsets of their headers, including both copies of records that are written twice.
     pub(crate) records: Vec<(usize, Stored)>,
+}
+
+impl WriteBatch {
+    /// The entries that the head names, and that are not among the records.
+    pub(crate) fn unreadable_last_entries(&self) -> impl Iterator<Item = &LastEntry> {
+        let is_readable = |last: &LastEntry| {
+            self.records.iter().any(|(_, stored)| {
+                matches!(*stored, Stored::Record(Record::Entry { group, term, index, .. })
+                    if LastEntry { group, term, index } == *last)
+            })
+        };
+        let last_entries = self.last_entries.iter();
+        last_entries.filter(move |last| self.condition != Condition::Intact && !is_readable(last))
+    }
+}
+
+/// The checksum with which the batch at `start` begins. It depends on all of the batch.
+pub(crate) fn checksum_at(bytes: &[u8], start: usize) -> u32 {
+    let checksum = bytes.get(start..).and_then(<[u8]>::first_chunk);
+    checksum.map_or(0, |checksum| u32::from_le_bytes(*checksum))
 }
 
 struct Head {
@@ -165,9 +193,10 @@ impl Head {
             return None;
         }
         let length = usize::try_from(header.fields.term).ok()?;
-        let end = start
-            .checked_add(length)
-            .filter(|end| *end <= bytes.len())?;
+        let end = start.checked_add(length)?;
+        if end > bytes.len() || length < header.stored_bytes() + END_BYTES {
+            return None;
+        }
         let payload = header.payload(bytes, start, seed);
         let table = payload.and_then(|payload| {
             let last_entries = usize::try_from(header.fields.index).ok()?;
@@ -205,13 +234,15 @@ fn last_entry_at(bytes: &[u8; LAST_ENTRY_BYTES]) -> LastEntry {
     }
 }
 
-/// Reads the batch at `start`, given the whole segment.
-pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> BatchRead {
+/// Reads the batch at `start`, given the whole segment. Returns `None` if there is none, or only a torn write that was
+/// never acknowledged. In a truncated file, a damaged batch can end after `bytes`.
+pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Option<WriteBatch> {
     if let Tail::Durable { end: Some(end) } = tail
         && start >= end
     {
-        return BatchRead::Nothing;
+        return None;
     }
+    let checksum = checksum_at(bytes, start);
     let head = Head::at(bytes, start, seed);
     if let Some(Head {
         bytes: head_bytes,
@@ -220,8 +251,10 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Batch
     }) = &head
         && let Some(records) = all_records(bytes, start, start + head_bytes..*end, seed)
     {
-        return BatchRead::Complete(WriteBatch {
+        return Some(WriteBatch {
             end: *end,
+            condition: Condition::Intact,
+            checksum,
             last_entries: last_entries.clone(),
             records,
         });
@@ -229,28 +262,57 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Batch
     let later = later_write(bytes, start, seed);
     let was_durable = match tail {
         Tail::Durable { end: Some(_) } => true,
+        Tail::MayBeTorn { marked } if start < marked => true,
+        _ if start >= bytes.len() => false,
         Tail::Durable { end: None } => later.is_some() || !is_zero(bytes, start..bytes.len()),
-        Tail::MayBeTorn => later.is_some() || !is_torn(bytes, start, head.as_ref()),
+        Tail::MayBeTorn { .. } => later.is_some() || !is_torn(bytes, start, head.as_ref()),
     };
     if !was_durable || is_injected(Bug::DamageCutOff) {
-        return BatchRead::Nothing;
+        return None;
     }
-    let known_end = match tail {
-        Tail::Durable { end } => end,
-        Tail::MayBeTorn => None,
-    };
-    let end = later
-        .or(head.as_ref().map(|head| head.end))
-        .or(known_end)
-        .unwrap_or_else(|| end_of_what_is_there(bytes, start));
-    BatchRead::Damaged(WriteBatch {
+    let end = later.or(head.as_ref().map(|head| head.end));
+    let end = end.unwrap_or_else(|| match tail {
+        Tail::Durable { end } => end.unwrap_or_else(|| end_of_what_is_there(bytes, start)),
+        Tail::MayBeTorn { marked } => marked.max(end_of_what_is_there(bytes, start)),
+    });
+    Some(WriteBatch {
         end,
+        condition: condition_of(bytes, start..end, seed),
+        checksum,
         last_entries: head.and_then(|head| head.table).unwrap_or_default().0,
-        records: readable_records(bytes, start, end, seed),
+        records: readable_records(bytes, start, end.min(bytes.len()), seed),
     })
 }
 
-/// Returns the records in a range that consists of records of this batch and the end mark. `None` if there is anything
+/// Finds out whether the unreadable part of a damaged batch is a single record, as after a flipped bit.
+fn condition_of(bytes: &Bytes, batch: Range<usize>, seed: Seed) -> Condition {
+    let after_record = |offset| {
+        let header = Header::at(bytes, offset, seed)?;
+        header.payload(bytes, offset, seed)?;
+        (header.write_start == batch.start as u64).then_some(offset + header.stored_bytes())
+    };
+    let after_records = |offset| {
+        successors(Some(offset), |at| after_record(*at))
+            .last()
+            .unwrap_or(offset)
+    };
+    let trailer = batch.end.saturating_sub(END_BYTES);
+    let from = after_records(batch.start);
+    let mut offsets = (from..trailer.min(bytes.len())).step_by(ALIGNMENT);
+    let until = offsets
+        .find(|at| after_record(*at).is_some())
+        .unwrap_or(trailer);
+    let is_one = bytes
+        .get(from..until)
+        .is_some_and(|it| record::is_one_record(it, seed));
+    if is_one && after_records(until) == trailer {
+        Condition::OneRecordLost
+    } else {
+        Condition::RecordsLost
+    }
+}
+
+/// Returns the records in a range that consists of records of this batch and its trailer. `None` if there is anything
 /// else.
 fn all_records(
     bytes: &Bytes,
@@ -316,7 +378,7 @@ fn is_zero(bytes: &[u8], region: Range<usize>) -> bool {
 }
 
 /// Whether parts of the last batch were never written, so that it was never acknowledged. A flipped bit does not turn a
-/// sector into zeros, nor remove the end mark.
+/// sector into zeros, nor remove the trailer.
 fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
     let limit = bytes.len();
     let Some(head) = head else {
@@ -349,7 +411,8 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
 }
 
 fn end_of_what_is_there(bytes: &[u8], start: usize) -> usize {
-    let last = bytes[start..].iter().rposition(|byte| *byte != 0);
+    let rest = bytes.get(start..).unwrap_or_default();
+    let last = rest.iter().rposition(|byte| *byte != 0);
     let end = start + last.map_or(0, |last| last + 1);
     end.next_multiple_of(ALIGNMENT).min(bytes.len())
 }

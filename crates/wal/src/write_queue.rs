@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_world::World;
 
-use crate::error::WalFailed;
+use crate::error::{DiskError, WalFailed};
 use crate::live_data::LiveData;
 use crate::record::{GroupId, Stored};
 use crate::writer::Writer;
@@ -30,6 +30,8 @@ pub(crate) enum Message {
         group: GroupId,
         live: LiveData,
     },
+    ClearUnknownLoss(Completion),
+    Copy(CopyRequest),
     /// A file of the log was removed.
     Removed(PathBuf),
     Close {
@@ -37,18 +39,27 @@ pub(crate) enum Message {
     },
 }
 
+/// See [`crate::Wal::copy_into`].
+pub(crate) struct CopyRequest {
+    pub(crate) folder: PathBuf,
+    pub(crate) done: oneshot::Sender<Result<(), DiskError>>,
+}
+
 /// Writes one batch after the other, until no caller is left, or the log is closed or has failed.
 pub(crate) async fn run<W: World>(
     mut writer: Writer<W>,
     mut messages: mpsc::UnboundedReceiver<Message>,
 ) {
-    while let Some(batch) = Batch::gather(&mut messages).await {
-        let written = if let Some(path) = batch.removed {
-            Err(WalFailed::Removed(path))
-        } else {
-            let work = writer.work(&batch.records, batch.live);
-            work.await.map_err(WalFailed::from)
+    loop {
+        let batch = tokio::select! {
+            biased;
+            error = writer.marker_failed() => Some(Batch { failure: Some(error.into()), ..Batch::default() }),
+            batch = Batch::gather(&mut messages) => batch,
         };
+        let Some(mut batch) = batch else {
+            return;
+        };
+        let written = batch.carry_out(&mut writer).await;
         if let Err(failure) = &written {
             writer.fail(failure);
         }
@@ -75,7 +86,9 @@ struct Batch {
     bytes: u64,
     completions: Vec<Completion>,
     live: Vec<(GroupId, LiveData)>,
-    removed: Option<PathBuf>,
+    clears_unknown_loss: bool,
+    copies: Vec<CopyRequest>,
+    failure: Option<WalFailed>,
     close: Option<oneshot::Sender<()>>,
 }
 
@@ -100,9 +113,34 @@ impl Batch {
                 self.completions.push(done);
             }
             Message::Live { group, live } => self.live.push((group, live)),
-            Message::Removed(path) => self.removed = Some(path),
+            Message::ClearUnknownLoss(done) => {
+                self.clears_unknown_loss = true;
+                self.completions.push(done);
+            }
+            Message::Copy(request) => self.copies.push(request),
+            Message::Removed(path) => self.failure = Some(WalFailed::Removed(path)),
             Message::Close { done } => self.close = Some(done),
         }
+    }
+
+    async fn carry_out<W: World>(&mut self, writer: &mut Writer<W>) -> Result<(), WalFailed> {
+        if let Some(failure) = self.failure.take() {
+            return Err(failure);
+        }
+        for CopyRequest { folder, done } in self.copies.drain(..) {
+            // The caller may have stopped waiting.
+            let _ = done.send(Box::pin(writer.copy_into(&folder)).await);
+        }
+        writer
+            .work(&self.records, std::mem::take(&mut self.live))
+            .await?;
+        if self.clears_unknown_loss {
+            writer.clear_unknown_loss().await?;
+        }
+        if self.close.is_some() {
+            writer.mark_if_space().await?;
+        }
+        Ok(())
     }
 
     fn is_full(&self) -> bool {
@@ -115,11 +153,14 @@ async fn refuse_all(mut messages: mpsc::UnboundedReceiver<Message>, failure: &Wa
     messages.close();
     while let Some(message) = messages.recv().await {
         match message {
-            Message::Append { done, .. } => done(Err(failure.clone())),
+            Message::Append { done, .. } | Message::ClearUnknownLoss(done) => {
+                done(Err(failure.clone()))
+            }
             // This is computed again when the log is opened.
             Message::Live { .. } | Message::Removed(_) => {}
             // Dropping the sender tells the caller that the log is closed.
             Message::Close { done } => drop(done),
+            Message::Copy(request) => drop(request),
         }
     }
 }

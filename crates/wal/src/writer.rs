@@ -1,21 +1,22 @@
 //! Writes batches to the current segment, makes each durable with one fdatasync, and adds them to the index. Also
 //! starts and retires segments.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_world::{Clock, Disk, DiskFile, World, is_lack_of_space};
+use zonemq_world::{Clock, Disk, DiskFile, World, copy_file, is_lack_of_space, link_or_copy};
 
+use crate::end_mark::files::MarkFiles;
+use crate::end_mark::marker::Marker;
+use crate::end_mark::{EndMark, MarkedSegment};
 use crate::error::{DiskError, OpenError, WalFailed};
 use crate::live_data::{LiveData, is_garbage};
-use crate::options::Options;
+use crate::options::{Marking, Options};
 use crate::preallocation::{Blocks, FEW_WRITES, OnFullDisk, Preallocator};
 use crate::record::{GroupId, Record, Stored};
 use crate::recovery::{self, Access};
@@ -37,14 +38,6 @@ const CACHED_SEGMENTS: usize = 32;
 /// The pause before another attempt if the disk is full.
 const SPACE_PAUSE: Duration = Duration::from_secs(1);
 
-/// The latest small records of a group. A new segment repeats them, because the previous segments may be removed.
-#[derive(Default)]
-struct RepeatedRecords {
-    vote: Option<Bytes>,
-    note: Option<Bytes>,
-    purged: Option<(u64, Bytes)>,
-}
-
 pub(crate) struct Writer<W: World> {
     world: W,
     directory: PathBuf,
@@ -57,7 +50,8 @@ pub(crate) struct Writer<W: World> {
     writes: u64,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
-    carried: BTreeMap<GroupId, RepeatedRecords>,
+    marker: Marker,
+    marking: Marking,
     shared: Arc<SharedIndex<W::Disk>>,
 }
 
@@ -67,14 +61,16 @@ impl<W: World> Writer<W> {
     pub(crate) async fn open(
         world: W,
         options: Options,
+        marking: Marking,
         stats: Arc<Stats>,
         failure: watch::Sender<Option<WalFailed>>,
     ) -> Result<(Self, Arc<SharedIndex<W::Disk>>, Recovered), OpenError> {
+        let (recovered, position) = recovery::recover(&world, &options, Access::ReadWrite).await?;
         let directory = options.directory;
-        let access = Access::ReadWrite;
-        let (recovered, position) =
-            recovery::recover(&world, &directory, access, &options.progress).await?;
+        log_damage(&directory, &recovered);
         let first_new = match &position.current {
+            // The opening of a direct successor would state where the truncated segment ended, which is unknown.
+            Some(current) if position.is_truncated => current.id().next().next(),
             Some(current) => current.id().next(),
             None => SegmentId(1),
         };
@@ -106,16 +102,18 @@ impl<W: World> Writer<W> {
         for (id, summary) in position.summaries {
             preallocator.summarize(id, summary);
         }
-        let carried = recovered.groups.iter().map(|(group, log)| {
-            let carried = RepeatedRecords {
-                vote: log.vote.clone(),
-                note: log.note.clone(),
-                purged: log.purged.clone(),
-            };
-            (*group, carried)
-        });
+        let groups = recovered.groups.iter();
+        let mark = EndMark {
+            segment: marked(&current),
+            end: current.end,
+            last_write: position.last_write,
+            groups: groups.map(|(id, log)| (*id, log.marked())).collect(),
+            unknown_losses: position.unknown_losses,
+            known_damage: position.known_damage,
+        };
         let mut writer = Writer {
-            carried: carried.collect(),
+            marker: Marker::start(world.disk(), &directory, position.mark_sequence, mark)?,
+            marking,
             world,
             directory,
             stats,
@@ -127,10 +125,22 @@ impl<W: World> Writer<W> {
             buffer: Vec::new(),
             shared: shared.clone(),
         };
-        if writer.current.end == RECORDS_START {
+        if recovered.has_unknown_loss {
+            // The next write may hide the evidence.
+            writer.marker.flush().await?;
+        }
+        if position.is_truncated {
+            writer.begin_segment(first_new, &[]).await?;
+        } else if writer.current.end == RECORDS_START {
             let opening = writer.opening(writer.current.id(), position.previous_end);
             writer.write_out(&opening).await?;
+        } else if recovered.damage.iter().any(|damage| !damage.is_known)
+            || recovered.groups.values().any(|log| log.is_vote_restored)
+        {
+            // The mark may have the only copy of some of them.
+            writer.write(&writer.small_records()).await?;
         }
+        writer.mark_if_space().await?;
         Ok((writer, shared, recovered))
     }
 
@@ -143,12 +153,56 @@ impl<W: World> Writer<W> {
     ) -> Result<(), DiskError> {
         if !records.is_empty() {
             self.write(records).await?;
+            while self.marking == Marking::EachWrite && !self.mark_if_space().await? {
+                sleep(SPACE_PAUSE).await;
+            }
         }
         if !live.is_empty() {
             self.shared.index_mut().entry_index.live.extend(live);
             self.retire_dead().await?;
         }
         Ok(())
+    }
+
+    /// Makes the end mark durable. Returns `false` if the disk is too full for that: the previous mark is still true, and
+    /// the log must be able to free space.
+    pub(crate) async fn mark_if_space(&mut self) -> Result<bool, DiskError> {
+        match self.marker.flush().await {
+            Err(error) if is_lack_of_space(&error.source) => Ok(false),
+            flushed => flushed.map(|()| true),
+        }
+    }
+
+    /// Resolves if the end mark cannot be written any more.
+    pub(crate) async fn marker_failed(&mut self) -> DiskError {
+        self.marker.failed().await
+    }
+
+    /// See [`crate::Wal::clear_unknown_loss`].
+    pub(crate) async fn clear_unknown_loss(&mut self) -> Result<(), DiskError> {
+        self.marker.update(|mark| mark.unknown_losses.clear());
+        self.mark_if_space().await.map(drop)
+    }
+
+    /// See [`crate::Wal::copy_into`].
+    pub(crate) async fn copy_into(&self, folder: &Path) -> Result<(), DiskError> {
+        let disk = self.world.disk();
+        let copy = folder.join(self.directory.file_name().unwrap_or_default());
+        let copied = async {
+            disk.create_dir_all(&copy).await?;
+            for sealed in &self.sealed {
+                let name = sealed.id.file_name();
+                link_or_copy(disk, &self.directory.join(&name), &copy.join(name)).await?;
+            }
+            let name = self.current.id().file_name();
+            copy_file(disk, &self.directory.join(&name), &copy.join(name)).await?;
+            disk.sync_dir(&copy).await
+        };
+        copied
+            .await
+            .map_err(|source| DiskError::new(&copy, source))?;
+        let mark = self.marker.read(Clone::clone);
+        MarkFiles::new(disk, &copy, 0).write(&mark).await
     }
 
     /// Publishes the failure of the log.
@@ -165,13 +219,13 @@ impl<W: World> Writer<W> {
     /// Writes records durably, in a new segment if they do not fit.
     async fn write(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
         if self.current.end + encoded_bytes(stored, self.current.end) > self.current.length {
-            self.begin_segment(stored).await?;
+            self.begin_segment(self.current.id().next(), stored).await?;
         }
         self.write_out(stored).await
     }
 
-    async fn begin_segment(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
-        let id = self.current.id().next();
+    /// Continues in a new segment with room for these records.
+    async fn begin_segment(&mut self, id: SegmentId, stored: &[Stored]) -> Result<(), DiskError> {
         let opening = self.opening(id, self.current.end);
         let opened = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
         let needed = opened + encoded_bytes(stored, opened) - RECORDS_START;
@@ -182,10 +236,15 @@ impl<W: World> Writer<W> {
             .await?;
         let full = std::mem::replace(&mut self.current, prepared.into());
         self.shared.add_segment(&self.current);
-        self.summarize(&full);
+        // A truncated segment has no direct successor, and its summary would not fit the whole file.
+        if full.id().next() == id {
+            self.summarize(&full);
+        }
         self.sealed.push(full.seal());
         self.uncache_old();
-        self.write_out(&opening).await
+        self.write_out(&opening).await?;
+        // Only the mark shows that the newest segment exists.
+        self.mark_if_space().await.map(drop)
     }
 
     /// Drops the oldest cached segment from the page cache.
@@ -220,22 +279,16 @@ impl<W: World> Writer<W> {
             previous_end,
             segments,
         }];
-        for (&group, carried) in &self.carried {
-            if let Some(payload) = carried.vote.clone() {
-                opening.push(Stored::Record(Record::Vote { group, payload }));
-            }
-            if let Some(payload) = carried.note.clone() {
-                opening.push(Stored::Record(Record::Note { group, payload }));
-            }
-            if let Some((index, payload)) = carried.purged.clone() {
-                opening.push(Stored::Record(Record::PurgeThrough {
-                    group,
-                    index,
-                    payload,
-                }));
-            }
-        }
+        opening.extend(self.small_records());
         opening
+    }
+
+    /// The latest vote, note and purge of each group.
+    fn small_records(&self) -> Vec<Stored> {
+        self.marker.read(|mark| {
+            let records = mark.groups.iter().flat_map(|(id, it)| it.records(*id));
+            records.map(Stored::Record).collect()
+        })
     }
 
     /// Writes a batch with one write and one fdatasync.
@@ -263,6 +316,13 @@ impl<W: World> Writer<W> {
         self.stats.count_write(bytes.len(), sync);
         self.writes += 1;
         self.current.end = end;
+        self.marker.update(|mark| {
+            (mark.segment, mark.end) = (marked(&self.current), end);
+            mark.last_write = write_batch::checksum_at(&bytes, 0);
+            for record in records_of(stored) {
+                mark.groups.entry(record.group()).or_default().apply(record);
+            }
+        });
         if bytes.capacity() <= BUFFER_BYTES {
             bytes.clear();
             self.buffer = bytes;
@@ -305,15 +365,8 @@ impl<W: World> Writer<W> {
 
     fn note(&mut self, stored: &[Stored], offsets: &[usize]) {
         for record in records_of(stored) {
-            let carried = self.carried.entry(record.group()).or_default();
-            match record {
-                Record::Vote { payload, .. } => carried.vote = Some(payload.clone()),
-                Record::Note { payload, .. } => carried.note = Some(payload.clone()),
-                Record::PurgeThrough { index, payload, .. } => {
-                    carried.purged = Some((*index, payload.clone()));
-                }
-                Record::Entry { .. } => self.stats.count_entry(),
-                Record::TruncateAfter { .. } | Record::Retained { .. } => {}
+            if matches!(record, Record::Entry { .. }) {
+                self.stats.count_entry();
             }
         }
         let segment = self.current.id();
@@ -328,16 +381,18 @@ impl<W: World> Writer<W> {
     /// Removes segments without live data. A record that retires them is made durable first, because otherwise a
     /// missing segment means damage.
     async fn retire_dead(&mut self) -> Result<(), DiskError> {
-        let purged = |group| {
-            let carried: &RepeatedRecords = self.carried.get(&group)?;
-            carried.purged.as_ref().map(|(index, _)| *index)
-        };
+        let mark = self.marker.read(Clone::clone);
+        let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);
+        let has_unknown_loss = |id| mark.unknown_losses.iter().any(|it| it.header.id == id);
         let is_garbage = |segment: &Sealed| {
             let entry_index = &self.shared.index().entry_index;
             let last_indexes = entry_index.last_indexes(segment.id);
             last_indexes.is_some_and(|last| is_garbage(segment.id, last, &entry_index.live, purged))
         };
-        let dead = self.sealed.iter().filter(|segment| is_garbage(segment));
+        let dead = self
+            .sealed
+            .iter()
+            .filter(|it| is_garbage(it) && !has_unknown_loss(it.id));
         let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();
         if segments.is_empty() {
             return Ok(());
@@ -346,6 +401,7 @@ impl<W: World> Writer<W> {
             segments: segments.clone(),
         };
         self.write(&[retired]).await?;
+        self.mark_if_space().await?;
         self.sealed
             .retain(|segment| !segments.contains(&segment.id));
         self.shared.remove_segments(&segments);
@@ -353,6 +409,27 @@ impl<W: World> Writer<W> {
             self.preallocator.remove(id);
         }
         Ok(())
+    }
+}
+
+fn marked<F>(current: &Current<F>) -> MarkedSegment {
+    MarkedSegment {
+        header: current.header,
+        length: current.length,
+    }
+}
+
+fn log_damage(directory: &Path, recovered: &Recovered) {
+    let directory = directory.display();
+    let lacks_data =
+        recovered.has_unknown_loss || recovered.groups.values().any(|log| log.lost.is_some());
+    for damage in &recovered.damage {
+        if lacks_data || !damage.is_known {
+            tracing::error!(%directory, %damage, "a write that was durable is damaged");
+        }
+    }
+    if !recovered.has_end_mark && !recovered.groups.is_empty() {
+        tracing::info!(%directory, "the log has no readable end mark: writing a new one");
     }
 }
 

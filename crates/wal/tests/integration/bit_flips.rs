@@ -40,7 +40,7 @@ async fn flip(
     seen: &mut FlipEffect,
 ) {
     let disk = world.fake_disk().copy();
-    disk.flip(path, at, mask);
+    disk.edit(path, |bytes| bytes[at] ^= mask);
     let world = world.with_disk(disk);
     let what = format!("{} at {at}, {mask:#x}", path.display());
     let (wal, recovered) = match Wal::open(&world, options()).await {

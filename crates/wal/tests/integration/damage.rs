@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use zonemq_wal::{GroupId, OpenError, Options, Record, Wal, WalFailed};
+use zonemq_wal::{END_MARK_FILES, GroupId, OpenError, Options, Record, Wal, WalFailed};
 
 use crate::fake_world::FakeWorld;
 use crate::run;
@@ -92,7 +92,7 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
         // The disk works again, but data that it has dropped stays lost.
         world.fake_disk().heal();
         assert!(matches!(append(&wal, 2).await, Err(WalFailed::Disk(_))));
-        assert_eq!(world.fake_disk().paths().len(), 2);
+        assert_eq!(world.fake_disk().paths().len(), 2 + END_MARK_FILES.len());
     });
 }
 

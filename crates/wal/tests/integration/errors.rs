@@ -10,8 +10,8 @@ use zonemq_wal::{Record, Wal};
 
 use crate::fake_world::{FakeDisk, FakeWorld};
 use crate::model::{Groups, held, without_empty};
+use crate::run;
 use crate::sample_log::{GROUP, Step, options, play, states, steps};
-use crate::{run, run_without_waiting};
 
 async fn found(world: &FakeWorld, disk: FakeDisk) -> Groups {
     let world = world.with_disk(disk).restarted();
@@ -75,7 +75,7 @@ fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
 /// On some file systems, even overwriting the blocks of a file can fail for lack of space.
 #[test]
 fn writes_wait_for_disk_space_and_survive_power_loss() {
-    run_without_waiting(async {
+    run(async {
         let steps = steps();
         let states = states(&steps);
         let (mut went_on, mut copied) = (0, 0);
@@ -121,7 +121,7 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
 
 #[test]
 fn free_space_check_keeps_the_last_segment_in_reserve() {
-    run_without_waiting(async {
+    run(async {
         let world = FakeWorld::new(9);
         let (wal, _) = Wal::open(&world, options()).await.expect("a new log");
         assert!(wal.has_room().await);

@@ -280,11 +280,14 @@ impl FakeDisk {
         }
     }
 
-    pub(crate) fn flip(&self, path: &Path, at: usize, mask: u8) {
+    /// Changes the content of a file, durably.
+    pub(crate) fn edit<T>(&self, path: &Path, edit: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         let mut platter = self.platter();
-        let file = platter.names[path];
-        platter.files[file].durable[at] ^= mask;
-        platter.files[file].current[at] ^= mask;
+        let number = platter.names[path];
+        let file = &mut platter.files[number];
+        let result = edit(&mut file.current);
+        file.durable.clone_from(&file.current);
+        result
     }
 
     pub(crate) fn durable_len(&self, path: &Path) -> usize {

@@ -4,6 +4,7 @@ mod bit_flips;
 mod damage;
 mod errors;
 mod fake_world;
+mod lost_writes;
 mod model;
 mod page_cache;
 mod power_loss;
@@ -14,14 +15,9 @@ mod torn_writes;
 
 use tokio::runtime::Builder;
 
-/// Runs everything on one thread, so that a seed always gives the same run.
+/// Runs everything on one thread with paused time, so that a seed always gives the same run. Timers expire at once when
+/// nothing else can run.
 fn run(test: impl Future<Output = ()>) {
-    let runtime = Builder::new_current_thread().enable_time().build();
-    runtime.expect("a runtime").block_on(test);
-}
-
-/// The same with paused time: timers expire at once when nothing else can run.
-fn run_without_waiting(test: impl Future<Output = ()>) {
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build();
     runtime.expect("a runtime").block_on(test);

@@ -246,8 +246,8 @@ fn open_files(folder: &Path) -> usize {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_log_with_many_segments_keeps_few_files_open() {
-    // The segments that are being read, the current one and the next one. For a moment there may be one more.
-    const MAX_OPEN_FILES: usize = 2 + 1 + 1 + 1;
+    // The segments that are being read, the current one, the next one and the end marks. For a moment there may be one more.
+    const MAX_OPEN_FILES: usize = 2 + 1 + 1 + zonemq_wal::END_MARK_FILES.len() + 1;
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     let entries = 300 * 15;

@@ -28,7 +28,7 @@ pub(crate) enum Step {
     Retire { through: u64 },
 }
 
-fn entry(group: GroupId, term: u64, index: u64, payload: &[u8]) -> Record {
+pub(crate) fn entry(group: GroupId, term: u64, index: u64, payload: &[u8]) -> Record {
     Record::Entry {
         group,
         term,
@@ -37,7 +37,7 @@ fn entry(group: GroupId, term: u64, index: u64, payload: &[u8]) -> Record {
     }
 }
 
-fn vote(group: GroupId, text: &'static str) -> Record {
+pub(crate) fn vote(group: GroupId, text: &'static str) -> Record {
     Record::Vote {
         group,
         payload: text.into(),
@@ -68,7 +68,7 @@ pub(crate) fn kept_parts() -> Vec<Part> {
     vec![part(4, b"the first part"), part(700, b"another one")]
 }
 
-/// Payloads that resemble other data: sectors of zeros, and the end mark of a batch.
+/// Payloads that resemble other data: sectors of zeros, and the trailer of a batch.
 fn hard_payloads() -> [Vec<u8>; 3] {
     let mut end = b"\xe7zq-end\xe7".repeat(40);
     end.truncate(320 - 48);

@@ -1,0 +1,44 @@
+//! The damaged places that are found when a log is read.
+
+use std::fmt;
+
+use crate::segment::SegmentId;
+
+/// The start of a damaged part of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DamagedWrite {
+    /// The segment.
+    pub segment: SegmentId,
+    /// The offset in it, in bytes.
+    pub offset: u64,
+    /// What is wrong there.
+    pub kind: DamageKind,
+    /// Whether it was reported when the log was last opened. A repair leaves the place as it is, and appends the data.
+    pub is_known: bool,
+}
+
+/// What is wrong with a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DamageKind {
+    /// Durable data was changed, or has become zeros.
+    Unreadable,
+    /// The file ends here, but was longer.
+    Truncated,
+    /// The file is gone.
+    Missing,
+    /// The file is a segment of another log.
+    Replaced,
+}
+
+/// A sentence that begins with the name of the file.
+impl fmt::Display for DamagedWrite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (file, offset) = (self.segment.file_name(), self.offset);
+        match self.kind {
+            DamageKind::Unreadable => write!(f, "{file} is damaged at byte {offset}"),
+            DamageKind::Truncated => write!(f, "{file} is truncated: it ends at byte {offset}"),
+            DamageKind::Missing => write!(f, "{file} is missing"),
+            DamageKind::Replaced => write!(f, "{file} was replaced by a file of another log"),
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The thread that writes the end mark, so that appends need not wait for a second sync.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep_until};
+use zonemq_world::{Disk, Urgency, is_lack_of_space};
+
+use super::EndMark;
+use super::files::MarkFiles;
+use crate::error::DiskError;
+
+/// The time between two marks while the log grows. It leaves half of the promised 100 ms for the mark's own sync.
+const INTERVAL: Duration = Duration::from_millis(50);
+/// The pause before another attempt if the disk is full.
+const SPACE_PAUSE: Duration = Duration::from_secs(1);
+
+type Reply = oneshot::Sender<Result<(), DiskError>>;
+
+/// Holds the current mark. Each change reaches the disk soon.
+pub(crate) struct Marker {
+    directory: PathBuf,
+    mark: watch::Sender<EndMark>,
+    requests: mpsc::Sender<Reply>,
+    failure: watch::Receiver<Option<DiskError>>,
+}
+
+impl Marker {
+    /// Starts the thread. `sequence` is the number of the latest mark on the disk.
+    pub(crate) fn start(
+        disk: &impl Disk,
+        directory: &Path,
+        sequence: u64,
+        mark: EndMark,
+    ) -> Result<Marker, DiskError> {
+        let (mark, marks) = watch::channel(mark);
+        let (requests, waiting) = mpsc::channel(1);
+        let (fail, failure) = watch::channel(None);
+        let files = MarkFiles::new(disk, directory, sequence);
+        let work = async move { drop(fail.send_replace(run(files, marks, waiting).await)) };
+        disk.spawn("log-end-mark", Urgency::Foreground, work)
+            .map_err(|source| DiskError::new(directory, source))?;
+        Ok(Marker {
+            directory: directory.to_owned(),
+            mark,
+            requests,
+            failure,
+        })
+    }
+
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&EndMark) -> T) -> T {
+        read(&self.mark.borrow())
+    }
+
+    /// Changes the mark. It must never name a write that is not durable.
+    pub(crate) fn update(&self, change: impl FnOnce(&mut EndMark)) {
+        self.mark.send_modify(change);
+    }
+
+    /// Makes the current mark durable now. This can be repeated if the disk is full.
+    pub(crate) async fn flush(&mut self) -> Result<(), DiskError> {
+        let (reply, result) = oneshot::channel();
+        // If the thread has ended, the reply is dropped.
+        let _ = self.requests.send(reply).await;
+        match result.await {
+            Ok(result) => result,
+            Err(_) => Err(self.failed().await),
+        }
+    }
+
+    /// Resolves if a mark could not be written, for another reason than a full disk.
+    pub(crate) async fn failed(&mut self) -> DiskError {
+        let failure = self.failure.wait_for(Option::is_some).await;
+        failure.ok().and_then(|it| it.clone()).unwrap_or_else(|| {
+            let source = io::Error::other("the thread that writes the end mark has ended");
+            DiskError::new(&self.directory, source)
+        })
+    }
+}
+
+/// Writes marks until the [`Marker`] is dropped, or until an error, which it returns.
+async fn run(
+    mut files: MarkFiles<impl Disk>,
+    mut marks: watch::Receiver<EndMark>,
+    mut requests: mpsc::Receiver<Reply>,
+) -> Option<DiskError> {
+    let mut due = Instant::now() + INTERVAL;
+    let (mut written, mut lacks_space) = (None, false);
+    loop {
+        let changed = async {
+            sleep_until(due).await;
+            marks.changed().await
+        };
+        let reply = tokio::select! {
+            biased;
+            reply = requests.recv() => Some(reply?),
+            Ok(()) = changed => None,
+        };
+        let mark = marks.borrow_and_update().clone();
+        let mut result = Ok(());
+        if written.as_ref() != Some(&mark) {
+            due = Instant::now() + INTERVAL;
+            result = files.write(&mark).await;
+        }
+        match &result {
+            Ok(()) => written = Some(mark),
+            Err(error) if is_lack_of_space(&error.source) => {
+                if !lacks_space {
+                    tracing::warn!(%error, "the disk is full: the end of the log is not marked until there is space");
+                }
+                due = Instant::now() + SPACE_PAUSE;
+                marks.mark_changed();
+            }
+            Err(_) => return result.err(),
+        }
+        lacks_space = result.is_err();
+        if let Some(reply) = reply {
+            // The writer may have ended.
+            let _ = reply.send(result);
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The fields of summaries and end marks. Numbers are little-endian.
+
+pub(crate) fn put_u32(into: &mut Vec<u8>, number: u32) {
+    into.extend(number.to_le_bytes());
+}
+
+pub(crate) fn put_u64(into: &mut Vec<u8>, number: u64) {
+    into.extend(number.to_le_bytes());
+}
+
+pub(crate) fn put_count(into: &mut Vec<u8>, count: usize) {
+    // These files are smaller than 4 GiB, and each counted item takes up bytes in them.
+    put_u32(into, u32::try_from(count).unwrap_or(u32::MAX));
+}
+
+/// Appends the number of items, and each of them.
+pub(crate) fn put_list<T>(
+    into: &mut Vec<u8>,
+    items: impl ExactSizeIterator<Item = T>,
+    put: impl Fn(&mut Vec<u8>, T),
+) {
+    put_count(into, items.len());
+    items.for_each(|item| put(into, item));
+}
+
+pub(crate) fn take_u32(from: &mut &[u8]) -> Option<u32> {
+    let (number, rest) = from.split_first_chunk()?;
+    *from = rest;
+    Some(u32::from_le_bytes(*number))
+}
+
+pub(crate) fn take_u64(from: &mut &[u8]) -> Option<u64> {
+    let (number, rest) = from.split_first_chunk()?;
+    *from = rest;
+    Some(u64::from_le_bytes(*number))
+}
+
+/// The reverse of [`put_list`].
+pub(crate) fn take_list<T>(
+    from: &mut &[u8],
+    take: impl Fn(&mut &[u8]) -> Option<T>,
+) -> Option<Vec<T>> {
+    (0..take_u32(from)?).map(|_| take(from)).collect()
+}
