@@ -6,6 +6,7 @@ mod chaos;
 mod cluster_choice;
 mod command_line;
 mod console;
+mod damaged_disks;
 mod earlier_data;
 mod encryption;
 mod fault_command;

@@ -318,6 +318,9 @@ pub struct Replica {
     pub last_log: (u64, u64),
     /// While it is `filling`: it votes only for logs that reach this term and index.
     pub missing_until: Option<(u64, u64)>,
+    /// Only if its log is damaged, and no leader has begun to repair it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damage: Option<LogDamage>,
     /// Whether it votes, or did so before a change that may not be committed.
     pub may_lead: bool,
     pub members: GroupMembers,
@@ -330,6 +333,17 @@ pub struct Replica {
     /// Only while it leads, or has no leader.
     #[serde(default, skip_serializing_if = "PendingChanges::is_empty")]
     pub pending_changes: PendingChanges,
+}
+
+/// What a damaged log has lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogDamage {
+    /// The last entry that it is known to have had.
+    pub last_index: u64,
+    /// How many entries are intact, but of no use because they follow a damaged one.
+    pub intact_entries: u64,
+    /// Whether it may have had later entries as well.
+    pub is_end_unknown: bool,
 }
 
 /// How much of its group's data a replica has.

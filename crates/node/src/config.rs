@@ -15,7 +15,7 @@ use zonemq_queue::command::Cooldown;
 use zonemq_queue::spread::Spreading;
 use zonemq_raft::{GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
-use zonemq_wal::Progress;
+use zonemq_wal::{Marking, Progress};
 use zonemq_world::Address;
 
 use crate::config::setup::Setup;
@@ -212,6 +212,8 @@ pub struct NodeConfig {
     pub last_key: Option<String>,
     /// Size of the log files.
     pub segment_bytes: u64,
+    /// When the end of the log is marked.
+    pub marking: Marking,
     /// Limit of open files of the process, including connections.
     pub open_files: usize,
     /// Reports the progress of the start.

@@ -19,6 +19,10 @@ pub struct Stored {
     pub log_bytes: u64,
     /// Damaged writes in the log. The groups describe the lost data.
     pub damage: Vec<DamagedWrite>,
+    /// Whether the log may have lost more than the groups describe.
+    pub has_unknown_loss: bool,
+    /// Whether the log has a readable end mark. Without one, a lost end can look like a torn write.
+    pub has_end_mark: bool,
     /// The cluster's own group.
     pub group: StoredGroup,
     /// The replicas of queue groups, by number.
@@ -32,7 +36,7 @@ impl Stored {
         data: &Path,
         progress: &Progress,
     ) -> Result<Stored, OpenError> {
-        let log = OfflineLog::read(world, &log_folder(data), progress).await?;
+        let log = OfflineLog::read_with(world, log_options(data, progress.clone())).await?;
         let snapshots = snapshots_folder(data);
         let mut queue_groups = BTreeMap::new();
         for (id, its_log) in &log.recovered.groups {
@@ -47,12 +51,21 @@ impl Stored {
             segments: log.segments,
             log_bytes: log.bytes,
             damage: log.recovered.damage,
+            has_unknown_loss: log.recovered.has_unknown_loss,
+            has_end_mark: log.recovered.has_end_mark,
         })
     }
 
     /// All replicas, that of the cluster's own group first.
     pub fn groups(&self) -> impl Iterator<Item = &StoredGroup> {
         std::iter::once(&self.group).chain(self.queue_groups.values())
+    }
+
+    /// Whether nothing is missing, and the node has dealt with all damaged places.
+    pub fn is_complete(&self) -> bool {
+        !self.has_unknown_loss
+            && self.damage.iter().all(|damage| damage.is_known)
+            && self.groups().all(|group| group.problems.is_empty())
     }
 
     /// Prepares this data, which was read from `data`, for a voter that has lost its own. The voter continues with it
@@ -63,15 +76,19 @@ impl Stored {
         data: &Path,
         voter: u64,
     ) -> Result<(), PromoteError> {
-        if !self.damage.is_empty() {
+        if !self.is_complete() {
             return Err(PromoteError::Damaged);
         }
-        let log = Options {
-            directory: log_folder(data),
-            segment_bytes: NodeConfig::SEGMENT_BYTES,
-            open_segments: 1,
-            progress: Progress::default(),
-        };
+        let log = log_options(data, Progress::default());
         zonemq_raft::promote_copy(world, log, &self.group, voter).await
+    }
+}
+
+fn log_options(data: &Path, progress: Progress) -> Options {
+    Options {
+        directory: log_folder(data),
+        segment_bytes: NodeConfig::SEGMENT_BYTES,
+        open_segments: 1,
+        progress,
     }
 }

@@ -116,4 +116,4 @@ pub use zonemq_queue::spread::Spreading;
 pub use zonemq_raft::LinkKey;
 pub use zonemq_raft::backup::{BackupError, BackupReader, BackupSummary, RESTORED_NODE};
 pub use zonemq_recording::Recorder;
-pub use zonemq_wal::{OpenError, Progress};
+pub use zonemq_wal::{Marking, OpenError, Progress};

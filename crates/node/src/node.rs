@@ -160,7 +160,7 @@ impl Node {
         serving.spawn(server::serve(api, tls, answer, limit, stopping.clone()));
 
         let log = log_options(&config, &file_descriptors);
-        let (wal, mut recovered) = Wal::open(&world, log).await?;
+        let (wal, mut recovered) = Wal::open_with(&world, log, config.marking).await?;
         metrics.add_log(wal.stats());
         metrics.add_connections(connections);
         let log = recovered

@@ -229,6 +229,7 @@ impl Group {
                 applied: applied.clone(),
                 snapshot_receiver: store.snapshot_receiver,
                 guard,
+                damaged_log: store.damaged_log.map(Arc::new),
                 elections,
                 heartbeat_replies,
                 backups,

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::mpsc;
+use tokio::sync::{OnceCell, mpsc};
 use tokio::task::JoinSet;
 use zonemq_wal::{GroupId, Wal};
 use zonemq_world::World;
@@ -40,6 +40,8 @@ pub struct Host {
     pub(crate) served: ServedGroups,
     /// Whether the disk of this node or of a peer is full.
     pub(crate) lacks_space: Arc<AtomicBool>,
+    /// Set when the damaged files were copied for a recovery. One copy has the data of all groups.
+    pub(crate) kept_files: Arc<OnceCell<()>>,
     scheduled: mpsc::UnboundedSender<Scheduled>,
     _tasks: JoinSet<()>,
 }
@@ -79,6 +81,7 @@ impl Host {
             heartbeats,
             served: ServedGroups::default(),
             lacks_space,
+            kept_files: Arc::default(),
             scheduled,
             _tasks: tasks,
         }))

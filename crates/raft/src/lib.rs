@@ -48,6 +48,7 @@ pub use membership::changes::{ChangeError, Step, WantedMembers};
 pub use membership::members::{GroupMembers, MemberStanding, time_to_majority};
 pub use membership::replica_removal::is_replica;
 pub use repair::disk_check::DiskCheck;
+pub use repair::log_damage::{KeepError, LogDamage};
 pub use repair::rollback_detection::ReportedDiskTimestamps;
 pub use repair::scrub::ScrubStats;
 pub use role::Role;

@@ -9,6 +9,7 @@ use crate::elections::machine::voter::Completeness;
 use crate::elections::timing::{HEARTBEAT_INTERVAL, QUORUM_LEASE};
 use crate::group::Group;
 use crate::membership::members::GroupMembers;
+use crate::repair::log_damage::LogDamage;
 use crate::role::Role;
 use crate::types::{LogId, NO_NODE, NodeId};
 
@@ -128,6 +129,11 @@ impl Group {
             Completeness::MissingUntil(until) => Some((until.leader_id.term, until.index)),
             _ => None,
         }
+    }
+
+    /// The damage of this node's log, until a leader begins to repair it.
+    pub fn log_damage(&self) -> Option<LogDamage> {
+        Some(self.service().unrepaired()?.damage)
     }
 
     /// The term in which this node leads, if it does.

@@ -174,6 +174,7 @@ pub(super) fn diagnose_group(reports: &Reports<'_>, group: u32) -> GroupDiagnosi
 struct Voters {
     silent: Vec<u64>,
     without_data: Vec<u64>,
+    damaged: Vec<u64>,
     behind: Vec<u64>,
     current: BTreeSet<u64>,
     /// Further problems of the group.
@@ -189,11 +190,12 @@ impl Voters {
     ) -> Voters {
         let mut voters = Voters::default();
         for node in members.all_voters() {
-            let is_whole = reports
-                .replica(group, node)
-                .is_some_and(|it| it.copy == ReplicaCopy::Whole);
+            let replica = reports.replica(group, node);
+            let is_whole = replica.is_some_and(|it| it.copy == ReplicaCopy::Whole);
             if !reports.responds(node) {
                 voters.silent.push(node);
+            } else if replica.is_some_and(|it| it.damage.is_some()) {
+                voters.damaged.push(node);
             } else if !is_whole {
                 voters.without_data.push(node);
             } else if is_behind(node) {
@@ -248,6 +250,11 @@ impl Voters {
         let kinds = [
             (&self.silent, "does not respond", "do not respond"),
             (&self.without_data, "lacks data", "lack data"),
+            (
+                &self.damaged,
+                "lacks data, because its log is damaged",
+                "lack data, because their logs are damaged",
+            ),
             (
                 &self.behind,
                 "is behind, or cut off from the leader",

@@ -7,6 +7,7 @@
 mod backup;
 mod cluster;
 mod description;
+mod given_up;
 mod group;
 mod next_step;
 mod recovery_plan;
@@ -18,6 +19,7 @@ mod tests;
 pub use backup::Backup;
 pub use cluster::{Diagnosis, diagnose};
 pub use description::{Description, capitalized};
+pub use given_up::GivenUp;
 pub use group::{GroupDiagnosis, GroupState, group_name};
 pub use next_step::NextStep;
 pub use recovery_plan::{Continued, RecoveryPlan, RecoveryRefused, RecoveryRequest, plan_recovery};

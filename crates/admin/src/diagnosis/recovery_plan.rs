@@ -7,6 +7,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::raft_groups::Continuation;
 
 use super::cluster::Diagnosis;
+use super::given_up::GivenUp;
 use super::group::{GroupDiagnosis, GroupState, Need};
 use super::next_step::NextStep;
 use super::reports::Reports;
@@ -105,6 +106,9 @@ pub struct Continued {
     pub node: u64,
     /// How many entries that log lacks of those that were reported as committed. Later ones may be lost as well.
     pub missing_entries: u64,
+    /// Only if logs of the group are damaged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub given_up: Option<GivenUp>,
     /// The order for that node.
     pub how: Continuation,
 }
@@ -220,11 +224,17 @@ fn continued(reports: &Reports<'_>, diagnosis: &GroupDiagnosis) -> Option<Contin
     let terms = replicas()
         .map(|it| it.term)
         .chain(reports.heard(group).map(|it| it.term));
-    let indexes = replicas().map(|it| it.last_log.1).chain(missed);
+    let damaged = replicas().filter_map(|it| Some(it.damage?.last_index));
+    let indexes = replicas()
+        .map(|it| it.last_log.1)
+        .chain(missed)
+        .chain(damaged);
+    let kept = source.map_or(0, |(_, it)| it.last_log.1);
     Some(Continued {
         group,
         node,
-        missing_entries: committed.saturating_sub(source.map_or(0, |(_, it)| it.last_log.1)),
+        missing_entries: committed.saturating_sub(kept),
+        given_up: GivenUp::of(reports.replicas(group), kept),
         how: Continuation {
             term: terms.max().unwrap_or(0),
             index: indexes.fold(committed, u64::max),

@@ -137,7 +137,9 @@ async fn recover(
         | RecoveryError::Empty(_)
         | RecoveryError::NoReplica(_)
         | RecoveryError::NoVote(_) => StatusCode::CONFLICT,
-        RecoveryError::Silent(_) | RecoveryError::Log(_) => StatusCode::SERVICE_UNAVAILABLE,
+        RecoveryError::Silent(_) | RecoveryError::Keep(_) | RecoveryError::Log(_) => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
     };
     let nothing_lost = match &refused {
         RecoveryError::Whole => Some("complete"),

@@ -89,8 +89,8 @@ fn health_problem(
     leader_hears_majority: Option<bool>,
 ) -> Option<&'static str> {
     let reason = if status.copy == CopyState::Empty && status.last_log_index > 0 {
-        "this node's disk was reset to an older state: the node waits until a majority of the other nodes has a \
-         leader"
+        "this node's disk was reset to an older state, or is damaged: the node waits until a majority of the other \
+         nodes has a leader"
     } else if status.copy == CopyState::Empty {
         "this node has no data: it waits until a majority of the other nodes has a leader"
     } else if let Some(reason) = leader_problem(status, leader_hears_majority) {

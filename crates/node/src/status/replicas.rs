@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use zonemq_admin::responses::{
-    Contents, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
+    Contents, LogDamage, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues,
+    SpreadQueues,
 };
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::State;
@@ -154,6 +155,11 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         term: status.term,
         last_log,
         missing_until: group.missing_until(),
+        damage: group.log_damage().map(|it| LogDamage {
+            last_index: it.last_index,
+            intact_entries: it.intact_entries,
+            is_end_unknown: it.is_end_unknown,
+        }),
         may_lead: group.may_lead(),
         members: GroupMembers::clone(&group.members()),
         leader,

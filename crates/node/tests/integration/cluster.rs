@@ -210,6 +210,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         marks: Vec::new(),
         last_key: None,
         segment_bytes: 1 << 20,
+        marking: zonemq_node::Marking::Background,
         snapshot_log_bytes: 4 << 20,
         open_files: 256,
         scrub_pause: Duration::from_hours(1),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -51,6 +52,16 @@ pub(crate) async fn ask(peers: &Peers, node: NodeId, group: GroupId) -> Option<D
     let call = peers.call(node, Service::DataStatus, group, Bytes::new());
     let answer = timeout(REPLY_TIMEOUT, call).await.ok()?.ok()?;
     codec::decode(&answer).ok()
+}
+
+/// Whether any peer leads the group with a majority.
+pub(crate) async fn has_leader(peers: &Peers, group: GroupId) -> bool {
+    let asked = peers
+        .nodes()
+        .into_iter()
+        .map(|node| ask(peers, node, group));
+    let leads = |status: &_| matches!(status, Some(DataStatus::LeaderLog(_)));
+    join_all(asked).await.iter().any(leads)
 }
 
 impl GroupService {

@@ -14,10 +14,11 @@ use zonemq_queue::state::State;
 use crate::group::Group;
 use crate::replication::applied;
 use crate::snapshots::file::{AppliedState, Snapshot};
-use crate::types::{AppendRequest, LogId, Membership, NO_NODE, StoredMembership, Vote};
+use crate::types::{
+    AppendRequest, LogId, Membership, NO_NODE, SKIPPED_TERMS, StoredMembership, Vote,
+};
 
-/// Lost nodes may have used more terms and indexes than the remaining ones know.
-pub(super) const SKIPPED_TERMS: u64 = 1_000;
+/// Lost nodes may have used more indexes than the remaining ones know.
 const SKIPPED_INDEXES: u64 = 1_000_000;
 
 /// Why a group does not continue from this replica.
@@ -52,6 +53,7 @@ impl Group {
         if status.copy == crate::CopyState::Complete && self.confirm_leadership().await {
             return Err(ContinueError::HasLeader);
         }
+        service.keep_damaged_files().await.map_err(failed)?;
         let last = service.log.last();
         let term = how.term.max(status.term) + SKIPPED_TERMS;
         let index = how.index.max(last.map_or(0, |last| last.index)) + SKIPPED_INDEXES;

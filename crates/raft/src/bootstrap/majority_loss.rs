@@ -10,6 +10,7 @@ use zonemq_wal::{GroupId, WalFailed};
 use crate::bootstrap::data_status::{self, DataStatus};
 use crate::elections::machine::voter::Completeness;
 use crate::group::Group;
+use crate::repair::log_damage::KeepError;
 use crate::types::{LogId, NodeId};
 
 /// Nodes that were started a moment ago need this long to connect, also on a busy machine.
@@ -41,6 +42,9 @@ pub enum RecoveryError {
         "no running node has data of queue group {0}: start one that has, or restore one from a backup"
     )]
     NoReplica(u32),
+    /// The damaged files cannot be copied.
+    #[error(transparent)]
+    Keep(#[from] KeepError),
     /// The log cannot be written any more.
     #[error(transparent)]
     Log(#[from] WalFailed),
@@ -93,6 +97,7 @@ impl Group {
             let answer = answers.into_iter().find(|(node, _)| *node == from);
             last_of(from, answer.and_then(|(_, held)| held))?
         };
+        self.service().keep_damaged_files().await?;
         tracing::warn!(
             group = self.id().0,
             from,

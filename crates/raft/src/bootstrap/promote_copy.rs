@@ -4,11 +4,10 @@
 use zonemq_wal::{GroupId, OpenError, Options, Record, Wal, WalFailed};
 use zonemq_world::World;
 
-use crate::bootstrap::forced_recovery::SKIPPED_TERMS;
 use crate::codec;
 use crate::repair::rollback_detection;
 use crate::storage::offline_check::StoredGroup;
-use crate::types::{NodeId, Vote};
+use crate::types::{NodeId, SKIPPED_TERMS, Vote};
 
 /// Why a learner's data cannot be used for a voter.
 #[derive(Debug, thiserror::Error)]

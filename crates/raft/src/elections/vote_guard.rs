@@ -5,14 +5,15 @@
 //! There are four ways to find a loss. The log itself reports damage. A peer may know of entries that are missing here,
 //! or of a later disk time (`repair/rollback_detection.rs`). And the disk may be empty. A node whose disk is empty or
 //! was rolled back takes part in nothing until `bootstrap/discovery.rs` has found out which entries it must get: it has
-//! also lost its votes, so it might follow a leader that was replaced long ago.
+//! also lost its votes, so it might follow a leader that was replaced long ago. A log that cannot tell how much it has
+//! lost counts as rolled back.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Mutex, watch};
-use zonemq_wal::{GroupId, Record, RecoveredGroup, Wal, WalFailed};
+use zonemq_wal::{GroupId, RecoveredGroup, Wal, WalFailed};
 
 use crate::bootstrap::note::{ClusterId, Note};
 use crate::codec::{self, DecodeError};
@@ -92,12 +93,16 @@ impl VoteGuard {
                 "a part of the log is damaged or missing: until it is restored, this node votes only for nodes that \
                  have it"
             );
-            if missing.is_some() {
-                let index = last.map(|last| last.index);
-                let truncate = Record::TruncateAfter { group, index };
-                let note = Note::MissingUntil(until).record(group);
-                guard.wal.append_durably(vec![truncate, note]).await?;
+            // The entries after the damage stay on the disk until a leader replaces them.
+            if missing > missing_until {
+                guard.note(Note::MissingUntil(until)).await?;
             }
+        }
+        if recovered.is_vote_restored {
+            tracing::error!(
+                group = group.0,
+                "the log has lost the latest vote: it was restored from the end mark"
+            );
         }
         Ok(guard)
     }
@@ -217,9 +222,7 @@ impl VoteGuard {
     /// Asks the peers what this node has acknowledged, and lets it vote and run for leader as soon as nothing is
     /// missing. Then watches for rollbacks until Raft ends.
     pub(crate) async fn run(self, raft: Raft, log: LogStore, repair: ContentRepair) {
-        if self.completeness() == Completeness::Unknown
-            && self.ask_peers(&log, &repair).await.is_err()
-        {
+        if self.check_at_start(&log, &repair).await.is_err() {
             // A failure of the log stops the node.
             return;
         }
@@ -233,13 +236,7 @@ impl VoteGuard {
             tokio::select! {
                 biased;
                 () = self.disk_times.until_rolled_back(self.group, is_news) => {
-                    tracing::error!(
-                        group = self.group.0,
-                        lost = ?self.disk_times.rolled_back_by(),
-                        "this node's disk was rolled back to an older state: its machine was reset to a snapshot, or \
-                         its data directory was replaced by an old copy. The node waits until the others have a \
-                         leader, and fetches the lost data from there"
-                    );
+                    self.log_rollback();
                     self.completeness.send_replace(Completeness::RolledBack);
                     step_down(&raft, &log, &repair.membership).await;
                 }
@@ -249,6 +246,44 @@ impl VoteGuard {
                     return;
                 }
             }
+        }
+    }
+
+    fn log_rollback(&self) {
+        let (group, next) = (
+            self.group.0,
+            "The node waits until the others have a leader, and fetches the lost data from there",
+        );
+        if self.wal.had_unknown_loss() {
+            tracing::error!(
+                group,
+                "the log is damaged, and it is unknown how much of it is lost. {next}"
+            );
+        } else {
+            tracing::error!(
+                group,
+                lost = ?self.disk_times.rolled_back_by(),
+                "this node's disk was rolled back to an older state: its machine was reset to a snapshot, or its data \
+                 directory was replaced by an old copy. {next}"
+            );
+        }
+    }
+
+    /// Finds out whether a log that seems complete is so. Lost entries can be back without a leader: from the peers, or
+    /// because an operator has restored the file.
+    async fn check_at_start(
+        &self,
+        log: &LogStore,
+        repair: &ContentRepair,
+    ) -> Result<(), WalFailed> {
+        match self.completeness() {
+            Completeness::MissingUntil(until)
+                if log.last() >= Some(until) && repair.missing().is_empty() =>
+            {
+                self.ask_peers(log, repair).await
+            }
+            Completeness::Unknown => self.ask_peers(log, repair).await,
+            _ => Ok(()),
         }
     }
 
@@ -270,6 +305,9 @@ impl VoteGuard {
                 );
                 self.set_missing(Some(known)).await?;
             }
+            _ if matches!(*self.completeness.borrow(), Completeness::MissingUntil(_)) => {
+                self.complete_again().await?
+            }
             _ => drop(self.completeness.send_replace(Completeness::Complete)),
         }
         Ok(())
@@ -285,17 +323,20 @@ impl VoteGuard {
             // A snapshot may cover entries that were lost. The message bodies in them must be restored before this node
             // counts as a copy.
             repair.restore_missing(repair.missing()).await;
-            if self.set_missing(None).await.is_err() {
-                return false;
-            }
-            let complete = "the log is complete again: this node votes without restrictions";
-            // Each move of a queue group ends here.
-            match self.group {
-                GroupId::CLUSTER => tracing::warn!(group = 0, "{complete}"),
-                GroupId(group) => tracing::info!(group, "{complete}"),
-            }
+            return self.complete_again().await.is_ok();
         }
         true
+    }
+
+    async fn complete_again(&self) -> Result<(), WalFailed> {
+        self.set_missing(None).await?;
+        let complete = "the log is complete again: this node votes without restrictions";
+        // Each move of a queue group ends here.
+        match self.group {
+            GroupId::CLUSTER => tracing::warn!(group = 0, "{complete}"),
+            GroupId(group) => tracing::info!(group, "{complete}"),
+        }
+        Ok(())
     }
 
     /// Waits until all missing entries are applied. Returns `None` if Raft has ended.

@@ -34,6 +34,11 @@ impl Group {
         let purged = LogId::new_term_index(0, committed.max(last));
         let (index, payload) = (purged.index, codec::encode(&purged).into());
         let records = vec![
+            // A damaged log may have further entries after a gap.
+            Record::TruncateAfter {
+                group,
+                index: Some(index),
+            },
             Record::PurgeThrough {
                 group,
                 index,

@@ -8,5 +8,7 @@ pub(crate) mod acknowledged_index;
 pub(crate) mod consistency_check;
 pub(crate) mod content_repair;
 pub(crate) mod disk_check;
+pub(crate) mod entry_repair;
+pub(crate) mod log_damage;
 pub(crate) mod rollback_detection;
 pub(crate) mod scrub;

@@ -130,14 +130,17 @@ struct Shared {
 }
 
 impl DiskTimes {
-    /// Loads the notes from the log of these groups.
+    /// Loads the notes from the log of these groups. If the log has lost unknown writes, they all count as rolled back.
     pub(crate) async fn load<W: World>(
         &self,
         world: &W,
         wal: &Wal,
         groups: &[GroupId],
     ) -> Result<(), DecodeError> {
-        *self.0.affected.lock() = groups.iter().map(|group| (*group, false)).collect();
+        let is_lost = wal.had_unknown_loss();
+        *self.0.affected.lock() = groups.iter().map(|group| (*group, is_lost)).collect();
+        // The earliest disk time, since no peer has named one.
+        self.0.forgotten.fetch_max(is_lost.into(), Ordering::SeqCst);
         if let Some(noted) = wal.note_at_opening(NOTES) {
             *self.notes() = codec::decode_start(&noted)?;
         }
@@ -266,6 +269,12 @@ impl DiskTimes {
             }
         })
         .await?;
+        if is_last
+            && let Some(store) = &*self.0.store.lock().await
+            && store.wal.had_unknown_loss()
+        {
+            store.wal.clear_unknown_loss().await?;
+        }
         let _affected = self.0.affected.lock();
         if is_last && is_latest() {
             self.0.forgotten.store(0, Ordering::SeqCst);

@@ -22,6 +22,8 @@ use crate::storage::segment_lookup::with_segments;
 /// How much is read at once, and the pause after it: at most 8 MiB per second on a node.
 const READ_BYTES: usize = 1 << 20;
 const PAUSE: Duration = Duration::from_millis(125);
+/// The first pause if the log was damaged when it was opened. It doubles as long as damage remains, as when peers are down.
+const PAUSE_AFTER_DAMAGE: Duration = Duration::from_secs(2);
 /// The locations of all message bodies in this many segments are held in memory at once.
 const SEGMENTS_AT_A_TIME: usize = 8;
 
@@ -72,13 +74,19 @@ impl Scrub {
     }
 
     async fn run(self) {
+        let mut early = self.wal.had_damage().then_some(PAUSE_AFTER_DAMAGE);
         loop {
-            sleep(self.pause).await;
+            sleep(early.map_or(self.pause, |early| early.min(self.pause))).await;
+            let damaged = self.stats.damaged();
             self.read_snapshot().await;
             self.read_entries().await;
             self.find_missing().await;
             self.read_contents().await;
             self.stats.passes.fetch_add(1, Ordering::Relaxed);
+            let has_found_damage = self.stats.damaged() > damaged;
+            early = early
+                .filter(|_| has_found_damage)
+                .map(|pause| pause.saturating_mul(2));
         }
     }
 

@@ -23,6 +23,8 @@ use crate::raft::Raft;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::consistency_check::{HashReply, HashRequest, Hashes};
 use crate::repair::content_repair::{ContentsReply, ContentsRequest};
+use crate::repair::entry_repair::{self, EntriesRequest};
+use crate::repair::log_damage::{DamagedLog, KeepError};
 use crate::replication::append_entries;
 use crate::replication::applied::{self, Applied};
 use crate::snapshots::fetch::FetchRequest;
@@ -33,7 +35,9 @@ use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::{Frame, FrameContent, Service};
 use crate::transport::message_trace;
-use crate::types::{AppendRequest, NodeId, StreamAppendResult, TypeConfig, Vote, VoteResponse};
+use crate::types::{
+    AppendRequest, NodeId, SKIPPED_TERMS, StreamAppendResult, TypeConfig, Vote, VoteResponse,
+};
 
 /// The parts of a group that serve its peers.
 #[derive(Clone, Debug)]
@@ -43,6 +47,7 @@ pub(crate) struct GroupService {
     pub(crate) applied: Applied,
     pub(crate) snapshot_receiver: Arc<SnapshotReceiver>,
     pub(crate) guard: VoteGuard,
+    pub(crate) damaged_log: Option<Arc<DamagedLog>>,
     /// Whether this node was started with `--bootstrap`.
     pub(crate) bootstrap: bool,
     pub(crate) hashes: Hashes,
@@ -110,6 +115,11 @@ impl GroupService {
                 let locations: ContentsRequest = codec::decode(&message).map_err(refusal)?;
                 codec::encode(&self.contents(&locations).await)
             }
+            Service::Entries => {
+                let EntriesRequest { indexes } = codec::decode(&message).map_err(refusal)?;
+                let wal = &self.snapshot_receiver.wal;
+                codec::encode(&entry_repair::read(wal, self.guard.group, indexes).await)
+            }
             Service::Acknowledged => {
                 let peers = &self.elections.peers;
                 if !message.is_empty() && peers.nodes().contains(&peer) {
@@ -161,6 +171,21 @@ impl GroupService {
         }
     }
 
+    /// The log if it is damaged, and no leader has begun to repair it.
+    pub(crate) fn unrepaired(&self) -> Option<&DamagedLog> {
+        let damaged = self.damaged_log.as_deref()?;
+        let is_complete = self.guard.completeness() == Completeness::Complete;
+        (!is_complete && self.log.last() == damaged.last).then_some(damaged)
+    }
+
+    /// To be called before a recovery gives up entries.
+    pub(crate) async fn keep_damaged_files(&self) -> Result<(), KeepError> {
+        match self.unrepaired() {
+            Some(damaged) => damaged.keep(&self.snapshot_receiver, self.time.now()).await,
+            None => Ok(()),
+        }
+    }
+
     /// Returns those message bodies that are intact here.
     async fn contents(&self, locations: &ContentsRequest) -> ContentsReply {
         let contents = self.log.contents(locations).await;
@@ -182,6 +207,7 @@ impl GroupService {
             | Service::Vote
             | Service::TransferLeader
             | Service::Contents
+            | Service::Entries
             | Service::Acknowledged
             | Service::StateHash
             | Service::DataStatus
@@ -233,6 +259,13 @@ impl GroupService {
         let header = first_message(rpc).await?;
         let SnapshotHeader { vote, info } = codec::decode(&header).map_err(refusal)?;
         self.check_leader(&vote)?;
+        // After a recovery, the leader may lack entries that are intact here.
+        let own_term = self.log.last().map_or(0, |last| last.leader_id.term);
+        if vote.leader_id.term >= own_term + SKIPPED_TERMS
+            && let Err(error) = self.keep_damaged_files().await
+        {
+            tracing::warn!(%error, "the recovered data replaces this node's log without a copy");
+        }
         // Nodes that have applied the same entries refer to the same message bodies.
         let contents_through = applied::applied_index(&self.applied);
         let meta = info.meta.clone();

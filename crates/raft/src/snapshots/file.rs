@@ -344,3 +344,31 @@ impl SnapshotFile {
         frame.await.map_err(|_| closed())?
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use zonemq_world::real::RealWorld;
+    use zonemq_world::{Disk, OpenMode, World};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_snapshot_that_is_cut_zeroed_or_flipped_anywhere_is_reported_as_damaged() {
+        let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
+        let path = folder.path().join("snapshot");
+        let file = world.disk().open(&path, OpenMode::CreateNew).await.unwrap();
+        write(&file, 7, AppliedState::default()).await.unwrap();
+        read(&file, &Progress::default()).await.unwrap();
+        let intact = std::fs::read(&path).unwrap();
+        for at in 0..intact.len() {
+            let (mut zeroed, mut flipped) = (intact.clone(), intact.clone());
+            zeroed[at..].fill(0);
+            flipped[at] ^= 1 << (at % 8);
+            for damaged in [&intact[..at], &zeroed, &flipped] {
+                std::fs::write(&path, damaged).unwrap();
+                let found = read(&file, &Progress::default()).await;
+                assert!(matches!(found, Err(SnapshotError::Damaged(_))), "{at}");
+            }
+        }
+    }
+}

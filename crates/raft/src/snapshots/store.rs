@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use zonemq_wal::{GroupId, Progress};
-use zonemq_world::{Disk, DiskFile, OpenMode, Random, World, is_lack_of_space};
+use zonemq_world::{Disk, DiskFile, OpenMode, Random, World, is_lack_of_space, link_or_copy};
 
 use crate::background::{Background, Worker};
 use crate::snapshots::file::{
@@ -30,6 +30,7 @@ enum Request {
     Finish(oneshot::Sender<io::Result<SnapshotFile>>),
     Install(oneshot::Sender<Result<AppliedState, SnapshotError>>),
     Discard(oneshot::Sender<io::Result<()>>),
+    CopyAll(PathBuf, oneshot::Sender<io::Result<()>>),
 }
 
 /// The latest snapshot: the open file and its content.
@@ -122,6 +123,13 @@ impl SnapshotStore {
         result.await.map_err(|_| closed())?
     }
 
+    /// Copies the directory with the latest snapshots of all groups into a folder, durably.
+    pub(crate) async fn copy_all_into(&self, folder: &Path) -> io::Result<()> {
+        let (done, result) = oneshot::channel();
+        self.ask(Request::CopyAll(folder.to_owned(), done)).await?;
+        result.await.map_err(|_| closed())?
+    }
+
     async fn ask(&self, request: Request) -> io::Result<()> {
         self.requests.send(request).await.map_err(|_| closed())
     }
@@ -161,6 +169,7 @@ impl<W: World> Folder<W> {
                 Request::Take(frame, done) => drop(done.send(self.take(&frame).await)),
                 Request::Finish(done) => drop(done.send(self.finish().await)),
                 Request::Install(done) => drop(done.send(self.install().await)),
+                Request::CopyAll(folder, done) => drop(done.send(self.copy_all(&folder).await)),
                 Request::Discard(done) => drop(done.send(self.discard().await)),
             }
         }
@@ -247,6 +256,18 @@ impl<W: World> Folder<W> {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => self.world.disk().sync_dir(&self.directory).await,
         }
+    }
+
+    async fn copy_all(&self, folder: &Path) -> io::Result<()> {
+        let disk = self.world.disk();
+        let copy = folder.join(self.directory.file_name().unwrap_or_default());
+        disk.create_dir_all(&copy).await?;
+        for name in disk.list(&self.directory).await? {
+            if name.ends_with(&file_name("")) {
+                link_or_copy(disk, &self.directory.join(&name), &copy.join(name)).await?;
+            }
+        }
+        disk.sync_dir(&copy).await
     }
 
     async fn expect(&mut self, info: SnapshotInfo) -> io::Result<u64> {

@@ -8,9 +8,10 @@ use tokio::sync::{Mutex, mpsc, watch};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Event;
 use zonemq_queue::state::State;
-use zonemq_wal::{GroupId, Progress, RecoveredGroup};
-use zonemq_world::World;
+use zonemq_wal::{GroupId, Progress, RecoveredGroup, WalFailed};
+use zonemq_world::{Disk, World};
 
+use crate::bootstrap::data_status;
 use crate::bootstrap::note::Note;
 use crate::clock::queue_time::QueueTime;
 use crate::codec::DecodeError;
@@ -19,6 +20,8 @@ use crate::host::Host;
 use crate::membership::members::Membership;
 use crate::repair::consistency_check::ConsistencyCheck;
 use crate::repair::content_repair::ContentRepair;
+use crate::repair::entry_repair::EntryRepair;
+use crate::repair::log_damage::DamagedLog;
 use crate::replication::applied::{Applied, AppliedBytes};
 use crate::replication::state_machine::{Replica, StateMachine, Watchers};
 use crate::snapshots::fetch;
@@ -38,6 +41,8 @@ pub(crate) enum StoreError {
     Log(#[from] DecodeError),
     #[error(transparent)]
     VoteGuard(#[from] VoteGuardError),
+    #[error(transparent)]
+    Repair(#[from] WalFailed),
     #[error(
         "the snapshot cannot be used, and there is no other node to fetch it from: {0}; name a node with --member, \
          or restore the data directory from a copy"
@@ -52,6 +57,7 @@ pub(crate) struct GroupStore {
     pub(crate) contents: MessageBodies,
     pub(crate) snapshot_receiver: Arc<SnapshotReceiver>,
     pub(crate) guard: VoteGuard,
+    pub(crate) damaged_log: Option<DamagedLog>,
     pub(crate) consistency_check: ConsistencyCheck,
     pub(crate) applied_bytes: AppliedBytes,
     pub(crate) compactor: Compactor,
@@ -79,7 +85,7 @@ impl GroupStore {
         world: &W,
         host: &Host,
         owner: Owner<'_>,
-        recovered: RecoveredGroup,
+        mut recovered: RecoveredGroup,
         events: mpsc::Sender<Vec<Event>>,
     ) -> Result<GroupStore, StoreError> {
         let Owner {
@@ -91,7 +97,7 @@ impl GroupStore {
             progress,
         } = owner;
         let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
-        let log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder_of(group))?;
+        let mut log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder_of(group))?;
         let disk_times = peers.me.disk_times.clone();
         let guard = VoteGuard::find(group, wal.clone(), &recovered, log.last(), disk_times).await?;
         let snapshot_store = SnapshotStore::open(world, group, snapshots, background);
@@ -112,6 +118,10 @@ impl GroupStore {
             loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
+        }
+        if recovered.lost.is_some() {
+            let repairing = repair_entries(world, host, group, &mut recovered, &applied, snapshots);
+            log = Box::pin(repairing).await?;
         }
         let time = QueueTime::new(world.clock().clone(), host.lag_notes.of(group));
         time.reached(applied.state.latest_stamp());
@@ -155,6 +165,7 @@ impl GroupStore {
             background.drop.clone(),
         );
         Ok(GroupStore {
+            damaged_log: DamagedLog::of(wal, &recovered, log.last(), snapshots, &host.kept_files),
             contents: MessageBodies {
                 log: log.clone(),
                 repair,
@@ -171,6 +182,38 @@ impl GroupStore {
             stopped_by,
         })
     }
+}
+
+/// Closes the gaps of a damaged log as far as possible, and returns the result.
+async fn repair_entries<W: World>(
+    world: &W,
+    host: &Host,
+    group: GroupId,
+    log: &mut RecoveredGroup,
+    snapshot: &AppliedState,
+    folder: &Path,
+) -> Result<LogStore, StoreError> {
+    let (wal, peers) = (&host.wal, &host.peers);
+    let mut repair = EntryRepair {
+        group,
+        wal,
+        peers,
+        log,
+    };
+    if let Some(last) = snapshot.last_applied {
+        repair.skip_to(last).await?;
+    }
+    // After an unknown loss, the node needs a leader in any case.
+    if !wal.had_unknown_loss() && !data_status::has_leader(peers, group).await {
+        let free_bytes = world.disk().free_bytes(folder).await;
+        repair.fetch(free_bytes.unwrap_or(0)).await?;
+    }
+    Ok(LogStore::new(
+        group,
+        wal.clone(),
+        log,
+        peers.me.recorder_of(group),
+    )?)
 }
 
 /// The snapshot with which the group starts, if any, and its state.

@@ -409,6 +409,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
+        if self.last().is_none_or(|last| last.index < log_id.index) {
+            // Entries after a damaged one may be of another leader than this snapshot, and must not follow it.
+            let (group, index) = (self.group, Some(log_id.index));
+            self.append_without_waiting(Record::TruncateAfter { group, index });
+        }
         self.locked().purge_through(log_id);
         self.append_without_waiting(Record::PurgeThrough {
             group: self.group,

@@ -51,6 +51,12 @@ pub enum StoredProblem {
         /// The last entry that existed.
         last: u64,
     },
+    /// Raft cannot use entries that follow a missing one.
+    #[error("{0} intact entries follow the damage, and are kept until a peer replaces them")]
+    EntriesAfterGap(usize),
+    /// The node takes the vote from the end mark when it starts.
+    #[error("the log has lost the latest vote, which only the end mark still has")]
+    VoteLost,
     /// An earlier process has lost entries, and they are still missing.
     #[error(
         "this node lost entries up to {0} earlier, and does not vote without restrictions until they are restored"
@@ -160,8 +166,20 @@ impl StoredGroup {
                 last: index,
             });
         }
+        if !recovered.after_gap.is_empty() {
+            self.problems
+                .push(StoredProblem::EntriesAfterGap(recovered.after_gap.len()));
+        }
+        if recovered.is_vote_restored {
+            self.problems.push(StoredProblem::VoteLost);
+        }
+        let end = recovered.entries.back();
+        let end = end
+            .map(|it| LogId::new_term_index(it.term, it.index))
+            .or(purged);
         if let Some(note) = &recovered.note
             && let Note::MissingUntil(until) = codec::decode(note)?
+            && end < Some(until)
         {
             self.problems
                 .push(StoredProblem::MissingEntries(until.index));

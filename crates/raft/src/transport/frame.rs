@@ -76,6 +76,8 @@ pub(crate) enum Service {
     IdleHeartbeat,
     /// The state and the message bodies of a group, for the node that makes a backup.
     Backup,
+    /// Log entries that are damaged on the client's side. Releases before 0.4.0 close the connection.
+    Entries,
 }
 
 impl Service {
@@ -93,9 +95,11 @@ impl Service {
             | Service::NodeHeartbeat
             | Service::IdleHeartbeat => TrafficClass::Control,
             Service::Append => TrafficClass::Log,
-            Service::Snapshot | Service::Contents | Service::FetchSnapshot | Service::Backup => {
-                TrafficClass::Snapshot
-            }
+            Service::Snapshot
+            | Service::Contents
+            | Service::FetchSnapshot
+            | Service::Backup
+            | Service::Entries => TrafficClass::Snapshot,
             Service::Forward | Service::Inspect => TrafficClass::Request,
         }
     }
@@ -121,6 +125,7 @@ impl Service {
             Service::NodeHeartbeat => "NodeHeartbeat",
             Service::IdleHeartbeat => "IdleHeartbeat",
             Service::Backup => "Backup",
+            Service::Entries => "Entries",
         }
     }
 
@@ -144,6 +149,7 @@ impl Service {
             Service::NodeHeartbeat => 16,
             Service::IdleHeartbeat => 17,
             Service::Backup => 18,
+            Service::Entries => 19,
         }
     }
 
@@ -167,6 +173,7 @@ impl Service {
             Service::NodeHeartbeat,
             Service::IdleHeartbeat,
             Service::Backup,
+            Service::Entries,
         ]
         .into_iter()
         .find(|service| service.to_byte() == byte)

@@ -211,6 +211,7 @@ impl RunningRpcs {
             | Service::Append
             | Service::Snapshot
             | Service::Contents
+            | Service::Entries
             | Service::FetchSnapshot
             | Service::Backup
             | Service::Acknowledged

@@ -121,7 +121,8 @@ pub(crate) async fn ask_reachable(view: &View) -> anyhow::Result<ClusterStatus> 
     Ok(summarize(view, ask_directly(view).await?))
 }
 
-async fn ask_directly(view: &View) -> anyhow::Result<Vec<Status>> {
+/// The statuses of the nodes that respond at their own addresses.
+pub(crate) async fn ask_directly(view: &View) -> anyhow::Result<Vec<Status>> {
     let mut requests = Vec::new();
     for node in view.nodes.iter().cloned() {
         let client = view.client.clone();

@@ -86,6 +86,9 @@ pub(crate) fn start(
     if let Some(switch) = cluster.service.leave_slow_zones {
         command.args(["--leave-slow-zones", &word(&switch)]);
     }
+    if let Some(switch) = cluster.service.sync_end_mark {
+        command.args(["--sync-end-mark", &word(&switch)]);
+    }
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", &word(&auth)]);
     }

@@ -172,6 +172,11 @@ fn print_contents(stored: &Stored) {
         stored.segments,
         HumanBytes(stored.log_bytes)
     );
+    if !stored.has_end_mark {
+        print_line!(
+            "  end mark  none is readable, so lost writes at the end of the log may go unnoticed"
+        );
+    }
     let vote = group.vote;
     let vote = vote.map(|(term, node)| format!("in term {term}, for n{node}"));
     print_line!("  vote      {}", or_none(vote));
@@ -235,10 +240,17 @@ fn or_none(value: Option<String>) -> String {
 }
 
 fn print_verdict(stored: &Stored) -> bool {
-    let damaged = stored.damage.iter().map(|damage| {
-        let file = damage.segment.file_name();
-        format!("log/{file} is damaged at byte {}", damage.offset)
-    });
+    if stored.is_complete() {
+        for damage in stored.damage.iter().take(PROBLEMS_SHOWN) {
+            print_line!("  repaired  log/{damage}, where nothing is needed any more");
+        }
+        print_line!("  intact: all data is as it was written\n");
+        return true;
+    }
+    let unknown =
+        "the end of the log is unknown: any group may have lost further entries, or its vote";
+    let damaged = stored.damage.iter().map(|damage| format!("log/{damage}"));
+    let damaged = damaged.chain(stored.has_unknown_loss.then(|| unknown.to_owned()));
     let problems = stored.group.problems.iter().map(ToString::to_string);
     let of_queue_groups = stored.queue_groups.iter().flat_map(|(number, group)| {
         group
@@ -247,10 +259,6 @@ fn print_verdict(stored: &Stored) -> bool {
             .map(move |problem| format!("queue group {number}: {problem}"))
     });
     let problems: Vec<String> = damaged.chain(problems).chain(of_queue_groups).collect();
-    if problems.is_empty() {
-        print_line!("  intact: all data is as it was written\n");
-        return true;
-    }
     print_line!("  DAMAGED: {} places", HumanCount(problems.len() as u64));
     for problem in problems.iter().take(PROBLEMS_SHOWN) {
         print_line!("    {problem}");
@@ -260,7 +268,7 @@ fn print_verdict(stored: &Stored) -> bool {
     }
     print_line!(
         "  Start the node while the other nodes are running: it copies the missing data from them before it \
-         votes.\n"
+         votes. If no other node has the data, `zonemq recover` then shows what it would give up.\n"
     );
     false
 }

@@ -30,6 +30,11 @@ pub(crate) struct ServiceArgs {
     )]
     #[serde(default = "ServiceArgs::default_scrub_pause")]
     pub(crate) scrub_pause: DurationArg,
+    /// Mark the end of the log before each write is acknowledged, so that a damaged disk cannot lose the writes of its
+    /// last 100 ms unnoticed. Each write then takes two syncs [default: off]
+    #[arg(long, value_name = "ON|OFF", num_args = 0..=1, default_missing_value = "on", env = "ZONEMQ_SYNC_END_MARK")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sync_end_mark: Option<Switch>,
     /// Divide queues and topics among this many Raft groups, so that more nodes hold more messages: one for each node
     /// that you expect, for example 6. This cannot be changed or undone. Existing queues stay where they are
     #[arg(

@@ -37,7 +37,7 @@ use zonemq_node::StartError;
 use zonemq_node::TopicSignatures;
 use zonemq_node::ZoneRisk;
 use zonemq_node::zone_risk;
-use zonemq_node::{ActiveFaults, Member};
+use zonemq_node::{ActiveFaults, Marking, Member};
 use zonemq_world::AnyWorld;
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
@@ -203,6 +203,10 @@ fn config(
         progress,
         open_files,
         segment_bytes: NodeConfig::SEGMENT_BYTES,
+        marking: match args.service.sync_end_mark {
+            Some(Switch::On) => Marking::EachWrite,
+            Some(Switch::Off) | None => Marking::Background,
+        },
         snapshot_log_bytes: NodeConfig::SNAPSHOT_LOG_BYTES,
         scrub_pause: args.service.scrub_pause.0,
         compare_every: NodeConfig::COMPARE_EVERY,

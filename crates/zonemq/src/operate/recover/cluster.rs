@@ -225,12 +225,16 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
         group,
         node,
         missing_entries,
+        given_up,
         how,
     } = continued;
     let name = capitalized(&group_name(*group));
+    let given_up = given_up
+        .as_ref()
+        .map_or_else(String::new, |it| format!(" {it}"));
     if how.is_empty {
         return format!(
-            "{name} begins anew on n{node}. All its queues, topics and messages are lost."
+            "{name} begins anew on n{node}. All its queues, topics and messages are lost.{given_up}"
         );
     }
     let contents = diagnosis
@@ -244,7 +248,7 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
         0 => String::new(),
         count => format!(" At least {count} committed entries of its log are missing there."),
     };
-    format!("{name} continues with the data of n{node}{kept}.{missing}")
+    format!("{name} continues with the data of n{node}{kept}.{missing}{given_up}")
 }
 
 fn outcome(diagnosis: &Diagnosis, view: &View) -> Result<(), Failure> {

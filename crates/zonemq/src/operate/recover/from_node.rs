@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use anyhow::{Context, anyhow};
+use zonemq_admin::diagnosis::{GivenUp, capitalized, group_name};
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
 use crate::client::operator::local_client;
+use crate::client::status::ask_directly;
+use crate::client::view::View;
 use crate::failure::Failure;
 use crate::files::durable_file::ignore_missing;
 use crate::files::folder_owner;
@@ -40,6 +43,26 @@ enum RecoverAnswer {
     NothingLost(NothingLost, String),
     /// It cannot recover from the given node.
     Refuses(String),
+}
+
+/// Says what damaged logs lose if their groups continue with the data of this node.
+pub(super) async fn print_given_up(view: &View, from: u64) -> Result<(), Failure> {
+    let statuses = ask_directly(view).await?;
+    let replicas = || {
+        statuses
+            .iter()
+            .flat_map(|status| status.replicas.iter().flatten().map(|it| (status.id, it)))
+    };
+    for (_, kept) in replicas().filter(|(node, it)| *node == from && it.leader.is_none()) {
+        let of_group = replicas().filter(|(_, it)| it.group == kept.group);
+        if let Some(given_up) = GivenUp::of(of_group, kept.last_log.1) {
+            print_line!(
+                "{} has no leader. {given_up}",
+                capitalized(&group_name(kept.group))
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Asks the node at this URL to recover.

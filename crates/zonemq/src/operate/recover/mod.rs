@@ -83,6 +83,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
         };
         return cluster::recover(&operator, &view, request, args.yes).await;
     };
+    from_node::print_given_up(&view, from).await?;
     let asked = match &operator.at.endpoint {
         Some(endpoint) => from_node::recover_one(&view.client, endpoint, from).await,
         None => from_node::recover_local(&operator.at.data, from).await,

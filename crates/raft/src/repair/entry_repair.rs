@@ -1,0 +1,183 @@
+//! Closes the gaps in a damaged log before Raft starts, which can use only the entries before the first gap.
+//!
+//! Usually a leader sends the rest again. But if most logs are damaged, none of them can lead, although each entry may
+//! have an intact copy. The log knows the term and index of what it lacks, and these identify an entry on any node.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+use zonemq_wal::{EntryId, GroupId, Record, RecoveredGroup, Wal, WalFailed};
+
+use crate::codec;
+use crate::transport::frame::Service;
+use crate::transport::peers::Peers;
+use crate::types::{LogId, NodeId};
+
+/// A reply takes no further entry above this size.
+const REPLY_BYTES: usize = 2 << 20;
+/// What an entry needs in memory beside its payload.
+const ENTRY_BYTES: usize = 64;
+/// An appended entry replaces all later ones, so everything after the first gap is written at once. A longer rest is
+/// left to a leader.
+const MAX_REWRITTEN_BYTES: u64 = 256 << 20;
+/// A node answers no peer while it waits for entries. So each waits this much longer than the one with the next lower id.
+const TURN: Duration = Duration::from_secs(1);
+const MAX_TURNS: u32 = 5;
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+/// Asks a peer for the entries with these indexes.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EntriesRequest {
+    pub(crate) indexes: Range<u64>,
+}
+
+/// The term and the stored bytes of the first of them, as far as they can be read.
+pub(crate) type EntriesReply = Vec<(u64, Bytes)>;
+
+/// Answers a request, also with entries that follow a gap here.
+pub(crate) async fn read(wal: &Wal, group: GroupId, indexes: Range<u64>) -> EntriesReply {
+    let (mut reply, mut bytes) = (Vec::new(), 0);
+    for index in indexes {
+        let read = wal.read_entries(group, index, index + 1, 0).await;
+        let Some(entry) = read.ok().and_then(|mut entries| entries.pop()) else {
+            break;
+        };
+        bytes += entry.payload.len() + ENTRY_BYTES;
+        reply.push((entry.term, entry.payload));
+        if bytes >= REPLY_BYTES {
+            break;
+        }
+    }
+    reply
+}
+
+/// The repair of one group's log.
+pub(crate) struct EntryRepair<'r> {
+    pub(crate) group: GroupId,
+    pub(crate) wal: &'r Wal,
+    pub(crate) peers: &'r Peers,
+    pub(crate) log: &'r mut RecoveredGroup,
+}
+
+impl EntryRepair<'_> {
+    /// Purges the damaged entries that this node's own snapshot covers, so that the entries after them count again.
+    pub(crate) async fn skip_to(&mut self, snapshot: LogId) -> Result<(), WalFailed> {
+        let (group, term, index) = (self.group, snapshot.leader_id.term, snapshot.index);
+        if index < self.first_missing() || !self.log.should_have(EntryId { term, index }) {
+            return Ok(());
+        }
+        let payload = codec::encode(&snapshot).into();
+        self.append(vec![Record::PurgeThrough {
+            group,
+            index,
+            payload,
+        }])
+        .await
+    }
+
+    /// Fetches all missing entries. Changes nothing if one of them is not found.
+    pub(crate) async fn fetch(&mut self, free_bytes: u64) -> Result<(), WalFailed> {
+        let Some(last) = self.log.lost else {
+            return Ok(());
+        };
+        let limit = MAX_REWRITTEN_BYTES.min(free_bytes / 2);
+        let Some(records) = self.collect(last.index, limit).await else {
+            return Ok(());
+        };
+        let entries = records.len() - self.log.after_gap.len();
+        self.append(records).await?;
+        tracing::warn!(
+            group = self.group.0,
+            entries,
+            "restored damaged entries from the peers"
+        );
+        Ok(())
+    }
+
+    async fn append(&mut self, records: Vec<Record>) -> Result<(), WalFailed> {
+        self.log.replay_repair(&records);
+        self.wal.append_durably(records).await
+    }
+
+    fn first_missing(&self) -> u64 {
+        let purged = self.log.purged.as_ref().map(|(index, _)| *index);
+        let last = self.log.entries.back().map(|last| last.index).or(purged);
+        last.map_or(0, |last| last + 1)
+    }
+
+    /// All entries from the first gap on, if they have at most `limit` bytes.
+    async fn collect(&self, last: u64, limit: u64) -> Option<Vec<Record>> {
+        let (group, intact) = (self.group, &self.log.after_gap);
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut index = self.first_missing();
+        while index <= last {
+            let next_intact = intact.get(intact.partition_point(|it| it.index < index));
+            let gap = index..next_intact.map_or(last + 1, |it| it.index);
+            let entries = if gap.is_empty() {
+                let own = read(self.wal, group, index..last + 1).await;
+                self.verified(index, own)?
+            } else {
+                self.ask_all(gap).await?
+            };
+            for (term, payload) in entries {
+                bytes += (payload.len() + ENTRY_BYTES) as u64;
+                records.push(Record::Entry {
+                    group,
+                    term,
+                    index,
+                    payload,
+                });
+                index += 1;
+            }
+            if bytes > limit {
+                return None;
+            }
+        }
+        Some(records)
+    }
+
+    /// The first entries of a gap, from the peer that delivers some first.
+    async fn ask_all(&self, gap: Range<u64>) -> Option<EntriesReply> {
+        let nodes = self.peers.nodes();
+        let earlier = nodes
+            .iter()
+            .filter(|node| **node < self.peers.me.node)
+            .count();
+        let turns = u32::try_from(earlier + 1).map_or(MAX_TURNS, |turns| turns.min(MAX_TURNS));
+        let mut asked: FuturesUnordered<_> =
+            nodes.into_iter().map(|node| self.ask(node, &gap)).collect();
+        timeout(TURN * turns, asked.next()).await.ok()?
+    }
+
+    /// Asks until the peer delivers. It may still be starting.
+    async fn ask(&self, node: NodeId, gap: &Range<u64>) -> EntriesReply {
+        let request = Bytes::from(codec::encode(&EntriesRequest {
+            indexes: gap.clone(),
+        }));
+        loop {
+            let call = self
+                .peers
+                .call(node, Service::Entries, self.group, request.clone());
+            let reply = call.await.ok().and_then(|reply| codec::decode(&reply).ok());
+            if let Some(entries) = reply.and_then(|reply| self.verified(gap.start, reply)) {
+                return entries;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Keeps the entries from `first` on as long as they are those of this log. `None` if there are none.
+    fn verified(&self, first: u64, mut entries: EntriesReply) -> Option<EntriesReply> {
+        let ids = (first..)
+            .zip(&entries)
+            .map(|(index, &(term, _))| EntryId { term, index });
+        let count = ids.take_while(|id| self.log.should_have(*id)).count();
+        entries.truncate(count);
+        (count > 0).then_some(entries)
+    }
+}
