@@ -16,6 +16,7 @@ use crate::elections::node_heartbeats::NodeHeartbeat;
 use crate::repair::acknowledged_index::AcknowledgedReply;
 use crate::repair::consistency_check::{HashReply, HashRequest};
 use crate::repair::content_repair::{ContentsReply, ContentsRequest};
+use crate::repair::entry_repair::{EntriesReply, EntriesRequest};
 use crate::repair::rollback_detection::DiskTime;
 use crate::replication::append_entries;
 use crate::snapshots::fetch::FetchRequest;
@@ -70,6 +71,10 @@ fn add_messages(samples: &mut Samples<Codec>, service: Service) {
         Service::Contents => {
             samples.add::<ContentsRequest>("request");
             samples.add::<ContentsReply>("reply");
+        }
+        Service::Entries => {
+            samples.add::<EntriesRequest>("request");
+            samples.add::<EntriesReply>("reply");
         }
         Service::Acknowledged => {
             samples.add::<DiskTime>("optional request");
