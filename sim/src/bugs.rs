@@ -190,6 +190,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncSkipped => "power-loss-of-all",
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
+        Bug::LostEndUnnoticed => "disk-damaged",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
         Bug::IdleGroupKeepsTheLog => "groups quiet-group",

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
-    FolderMark, LinkKey, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion, StartError,
-    TopicSignatures,
+    FolderMark, LinkKey, Marking, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion,
+    StartError, TopicSignatures,
 };
 use zonemq_raft::Group;
 use zonemq_scenario::Store;
@@ -207,7 +207,7 @@ pub(crate) fn node_config(
         queue_groups,
         cooldown,
         leaves_slow_zones,
-        ..
+        sync_end_mark,
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
@@ -220,6 +220,11 @@ pub(crate) fn node_config(
     NodeConfig {
         recorder: host.recorder.clone(),
         segment_bytes: store.segment_bytes,
+        marking: if sync_end_mark {
+            Marking::EachWrite
+        } else {
+            Marking::Background
+        },
         // With queue groups, each node has connections to all others.
         open_files: if queue_groups > 0 { 512 } else { 128 },
         scrub_pause: Duration::from_millis(store.scrub_pause_millis),

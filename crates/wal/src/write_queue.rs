@@ -154,7 +154,7 @@ async fn refuse_all(mut messages: mpsc::UnboundedReceiver<Message>, failure: &Wa
     while let Some(message) = messages.recv().await {
         match message {
             Message::Append { done, .. } | Message::ClearUnknownLoss(done) => {
-                done(Err(failure.clone()))
+                done(Err(failure.clone()));
             }
             // This is computed again when the log is opened.
             Message::Live { .. } | Message::Removed(_) => {}

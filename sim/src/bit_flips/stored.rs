@@ -10,6 +10,7 @@ use zonemq_wal::{Record, Region, RegionKind, regions};
 use zonemq_world::World;
 
 use super::fixture::Fixture;
+use crate::world::disk::is_end_mark;
 
 /// After its last byte that is not zero, a preallocated file only contains zeros. This number of them is also
 /// damaged, because a stray header could be read there.
@@ -47,7 +48,11 @@ impl BitPosition {
     pub(super) fn must_be_reported(&self) -> bool {
         match self.kind {
             DataKind::Header | DataKind::Entry | DataKind::LatestVote | DataKind::Snapshot => true,
-            DataKind::End | DataKind::Zeros | DataKind::Summary | DataKind::NotBegun => false,
+            DataKind::End
+            | DataKind::Zeros
+            | DataKind::Summary
+            | DataKind::NotBegun
+            | DataKind::EndMark => false,
             DataKind::Head
             | DataKind::Segments
             | DataKind::PurgedEntry
@@ -87,6 +92,8 @@ pub(super) enum DataKind {
     Summary,
     /// A segment that is being prepared.
     NotBegun,
+    /// One of the two end marks.
+    EndMark,
     /// The snapshot.
     Snapshot,
 }
@@ -96,7 +103,7 @@ impl fmt::Display for DataKind {
         f.pad(match self {
             DataKind::Header => "segment headers, both copies",
             DataKind::Head => "heads of writes",
-            DataKind::End => "end marks of writes",
+            DataKind::End => "trailers of writes",
             DataKind::Segments => "lists of segments, both copies",
             DataKind::Entry => "entries that are not purged",
             DataKind::PurgedEntry => "purged entries",
@@ -107,6 +114,7 @@ impl fmt::Display for DataKind {
             DataKind::Zeros => "zeros",
             DataKind::Summary => "summaries",
             DataKind::NotBegun => "the next segment",
+            DataKind::EndMark => "end marks",
             DataKind::Snapshot => "snapshot",
         })
     }
@@ -275,6 +283,7 @@ fn otherwise(path: &Path) -> DataKind {
         Some("summary") => DataKind::Summary,
         Some("unfinished") => DataKind::NotBegun,
         Some("snapshot") => DataKind::Snapshot,
+        _ if is_end_mark(path) => DataKind::EndMark,
         _ => DataKind::Zeros,
     }
 }

@@ -30,6 +30,8 @@ pub(super) struct FileDamages {
     /// The only node that is damaged in this run. Damage to data that is rarely read can stay unrepaired for long, so
     /// there is no moment from which a second node could safely follow.
     damaged: Option<HostIndex>,
+    /// Whether it has lost a full segment, or the header of one. Only then may it ask for an empty data folder.
+    may_refuse: bool,
     stopping: Option<Stopping>,
     /// The latest period in which each node was down, or its disk was slow or failing.
     impaired: BTreeMap<HostIndex, Range<Duration>>,
@@ -68,6 +70,21 @@ impl Injector {
     /// The node with a damaged file. Unlike a [destroyed](Injector::destroyed) one, it must start and repair itself.
     pub(crate) fn damaged(&self) -> Option<HostIndex> {
         self.file_damages.damaged
+    }
+
+    /// Empties the disk of a node that refuses its data for a good reason, as it advises. Returns whether it has one.
+    pub(super) fn follow_advice(&mut self, cluster: &Cluster, host: HostIndex) -> bool {
+        let is_justified = self.damaged() == Some(host) && self.file_damages.may_refuse;
+        if is_justified {
+            cluster.host(host).world.disk().replace();
+            self.destroyed.insert(host);
+            let name = &cluster.host(host).name;
+            self.note(
+                cluster.now(),
+                format!("the operator empties the disk of {name}"),
+            );
+        }
+        is_justified
     }
 
     /// One of these hosts whose damage the cluster must survive.
@@ -163,7 +180,10 @@ impl Injector {
         let disk = cluster.host(host).world.disk();
         // A process that has ended leaves its unsynced writes in the memory of its machine.
         disk.lose_power(PowerLoss::TearsUnsynced);
+        let before = disk.segments();
         let damage = disk.damage_a_file(kind, spared_after);
+        let after = disk.segments();
+        self.file_damages.may_refuse |= before.iter().rev().skip(1).any(|it| !after.contains(it));
         if damage.is_some() {
             self.file_damages.damaged = Some(host);
         }

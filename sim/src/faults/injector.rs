@@ -188,7 +188,7 @@ impl Injector {
             self.start_later(cluster, index);
             return;
         }
-        if !end.refuses_its_data {
+        if !end.refuses_its_data || self.follow_advice(cluster, index) {
             self.start_later(cluster, index);
             return;
         }

@@ -350,6 +350,7 @@ fn injected_bugs_are_detected() {
             "mended-not-kept",
             "empty-node-votes",
             "older-disk-unnoticed",
+            "lost-end-unnoticed",
             "stamp-without-bound",
             "rule-without-gate",
             "raised-by-majority",
@@ -376,7 +377,7 @@ fn injected_bugs_are_detected() {
             "unheard-partition-skipped",
         ],
     );
-    assert!(text.contains("33 of 33 bugs caught"), "{text}");
+    assert!(text.contains("34 of 34 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
 }
 

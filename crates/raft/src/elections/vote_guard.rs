@@ -306,7 +306,7 @@ impl VoteGuard {
                 self.set_missing(Some(known)).await?;
             }
             _ if matches!(*self.completeness.borrow(), Completeness::MissingUntil(_)) => {
-                self.complete_again().await?
+                self.complete_again().await?;
             }
             _ => drop(self.completeness.send_replace(Completeness::Complete)),
         }

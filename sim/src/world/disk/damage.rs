@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use rand::Rng;
 
-use super::SimDisk;
 use super::file::FileState;
+use super::{SimDisk, is_end_mark};
 
 /// The state of a disk at a time.
 #[derive(Debug)]
@@ -24,7 +24,8 @@ impl SimDisk {
         let state = &mut *state;
         let mut written: Vec<(&PathBuf, u64)> = Vec::new();
         for (name, number) in &state.names {
-            if state.files.get(number).is_some_and(FileState::has_data) {
+            // The next mark would undo the damage at once.
+            if state.files.get(number).is_some_and(FileState::has_data) && !is_end_mark(name) {
                 written.push((name, *number));
             }
         }

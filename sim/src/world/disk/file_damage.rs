@@ -37,6 +37,14 @@ impl SimDisk {
         self.sync_time().unwrap_or_default().saturating_sub(normal)
     }
 
+    /// The segments of the log that have a header, in order.
+    pub(crate) fn segments(&self) -> Vec<PathBuf> {
+        let segments = self.files().into_iter().filter_map(|(path, bytes)| {
+            regions(path.file_name()?.to_str()?, &bytes.into()).map(|_| path)
+        });
+        segments.collect()
+    }
+
     /// Damages a file after a loss of power, and describes the damage. Writes that were confirmed after this time are
     /// spared, unless the file is truncated or lost.
     pub(crate) fn damage_a_file(&self, kind: Kind, spared_after: Duration) -> Option<String> {

@@ -20,6 +20,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rand::Rng;
 use tokio::time::sleep;
 use zonemq_scenario::DiskSettings;
+use zonemq_wal::END_MARK_FILES;
 use zonemq_world::{Disk, OpenMode, Urgency};
 
 pub(crate) use self::damage::DiskSnapshot;
@@ -198,6 +199,10 @@ enum Sync {
 /// Whether a directory is that of the log.
 fn is_log(directory: &Path) -> bool {
     directory.ends_with("log")
+}
+
+pub(crate) fn is_end_mark(file: &Path) -> bool {
+    END_MARK_FILES.iter().any(|name| file.ends_with(name))
 }
 
 impl SimDisk {

@@ -111,14 +111,15 @@ impl TestCluster {
 }
 
 /// The options of `zonemq up` for the cluster of a scenario.
-fn arguments(size: Size) -> [String; 7] {
+fn arguments(size: Size) -> [String; 8] {
     let zones: Vec<String> = (b'a'..=b'z')
         .take(size.zones.into())
         .map(|letter| char::from(letter).to_string())
         .collect();
-    let leaves = if size.leaves_slow_zones { "on" } else { "off" };
+    let switch = |is_on| if is_on { "on" } else { "off" };
     [
-        format!("--leave-slow-zones={leaves}"),
+        format!("--leave-slow-zones={}", switch(size.leaves_slow_zones)),
+        format!("--sync-end-mark={}", switch(size.sync_end_mark)),
         "--request-timeout".to_owned(),
         REQUEST_TIMEOUT.to_owned(),
         "--zones".to_owned(),
