@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
 use tokio::sync::{Mutex, mpsc, watch};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Event;
 use zonemq_queue::state::State;
@@ -119,7 +120,8 @@ impl GroupStore {
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
-        if recovered.lost.is_some() {
+        // The repair would hide that bug.
+        if recovered.lost.is_some() && !is_injected(Bug::SyncErrorIgnored) {
             let repairing = repair_entries(world, host, group, &mut recovered, &applied, snapshots);
             log = Box::pin(repairing).await?;
         }
