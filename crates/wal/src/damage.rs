@@ -26,8 +26,6 @@ pub enum DamageKind {
     Truncated,
     /// The file is gone.
     Missing,
-    /// The file is a segment of another log.
-    Replaced,
 }
 
 /// A sentence that begins with the name of the file.
@@ -38,7 +36,6 @@ impl fmt::Display for DamagedWrite {
             DamageKind::Unreadable => write!(f, "{file} is damaged at byte {offset}"),
             DamageKind::Truncated => write!(f, "{file} is truncated: it ends at byte {offset}"),
             DamageKind::Missing => write!(f, "{file} is missing"),
-            DamageKind::Replaced => write!(f, "{file} was replaced by a file of another log"),
         }
     }
 }

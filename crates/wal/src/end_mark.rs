@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! magic | version | bytes of the content | CRC32C of the content | content
-//! content: sequence number | segment: id, salt, length | end | checksum of the last write
+//! content: sequence number | segment: id, salt, length | end | checksum of the last write | all segments
 //!        | groups, each: id, vote, note, purge, terms of its entries | unknown losses | known damage
 //! ```
 //!
@@ -18,7 +18,7 @@ use bytes::Bytes;
 
 use crate::entry_ids::{EntryId, EntryIds, TermRun};
 use crate::fields::{put_count, put_list, put_u32, put_u64, take_list, take_u32, take_u64};
-use crate::record::{GroupId, Record};
+use crate::record::{GroupId, Record, Stored};
 use crate::segment::{SegmentHeader, SegmentId};
 
 const MAGIC: &[u8; 8] = b"ZONEMQEM";
@@ -32,6 +32,8 @@ pub(crate) struct EndMark {
     pub(crate) end: u64,
     /// The checksum of that write's head. After damage, a release without marks may have put another write there.
     pub(crate) last_write: u32,
+    /// All segments that must exist, in order.
+    pub(crate) segments: Vec<SegmentId>,
     pub(crate) groups: BTreeMap<GroupId, MarkedGroup>,
     /// Segments that have lost writes which no mark covered, until [`crate::Wal::clear_unknown_loss`].
     pub(crate) unknown_losses: Vec<MarkedSegment>,
@@ -57,8 +59,7 @@ pub(crate) struct MarkedGroup {
 }
 
 impl MarkedGroup {
-    /// Adds the effect of a durable record.
-    pub(crate) fn apply(&mut self, record: &Record) {
+    fn apply(&mut self, record: &Record) {
         match record {
             &Record::Entry { term, index, .. } => self.ids.push(EntryId { term, index }),
             Record::Vote { payload, .. } => self.vote = Some(payload.clone()),
@@ -91,6 +92,15 @@ impl MarkedGroup {
 }
 
 impl EndMark {
+    /// Adds the effect of a durable record.
+    pub(crate) fn apply(&mut self, stored: &Stored) {
+        match stored {
+            Stored::Opening { segments, .. } => self.segments.clone_from(segments),
+            Stored::Retired { segments } => self.segments.retain(|id| !segments.contains(id)),
+            Stored::Record(record) => self.groups.entry(record.group()).or_default().apply(record),
+        }
+    }
+
     /// Encodes the mark. Of two marks, the one with the higher sequence number counts.
     fn encode(&self, sequence: u64) -> Vec<u8> {
         let content = &mut Vec::new();
@@ -98,6 +108,7 @@ impl EndMark {
         put_segment(content, &self.segment);
         put_u64(content, self.end);
         put_u32(content, self.last_write);
+        put_segments(content, &self.segments);
         put_list(content, self.groups.iter(), put_group);
         put_list(content, self.unknown_losses.iter(), put_segment);
         put_list(content, self.known_damage.iter(), |into, (id, offset)| {
@@ -125,6 +136,7 @@ impl EndMark {
             segment: take_segment(content)?,
             end: take_u64(content)?,
             last_write: take_u32(content)?,
+            segments: take_segments(content)?,
             groups: take_list(content, take_group)?.into_iter().collect(),
             unknown_losses: take_list(content, take_segment)?,
             known_damage: take_list(content, |from| {
@@ -146,6 +158,23 @@ fn take_segment(from: &mut &[u8]) -> Option<MarkedSegment> {
         header: SegmentHeader::with_salt(SegmentId(take_u64(from)?), take_u64(from)?),
         length: take_u64(from)?,
     })
+}
+
+/// A backlog has thousands of segments, but few runs of consecutive ones: the first of each, and their number.
+fn put_segments(into: &mut Vec<u8>, segments: &[SegmentId]) {
+    let runs: Vec<_> = segments.chunk_by(|one, next| one.next() == *next).collect();
+    put_list(into, runs.into_iter(), |into, run| {
+        put_u64(into, run[0].0);
+        put_count(into, run.len());
+    });
+}
+
+fn take_segments(from: &mut &[u8]) -> Option<Vec<SegmentId>> {
+    let runs = take_list(from, |from| {
+        let first = take_u64(from)?;
+        Some(first..first.checked_add(take_u32(from)?.into())?)
+    })?;
+    Some(runs.into_iter().flatten().map(SegmentId).collect())
 }
 
 /// An optional field is a list of at most one item.
@@ -209,14 +238,16 @@ mod tests {
             segment: segment(3),
             end: 0x3000,
             last_write: 0xab,
+            segments: [1, 2, 3].map(SegmentId).into(),
             groups: BTreeMap::from([(GroupId(5), group)]),
             unknown_losses: vec![segment(1)],
             known_damage: vec![(SegmentId(1), 0x1000)],
         };
-        let content: [&[u8]; 9] = [
+        let content: [&[u8]; 10] = [
             b"\x06\0\0\0\0\0\0\0",
             b"\x03\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\x40\0\0\0\0\0\0",
             b"\0\x30\0\0\0\0\0\0\xab\0\0\0",
+            b"\x01\0\0\0\x01\0\0\0\0\0\0\0\x03\0\0\0",
             b"\x01\0\0\0\x05\0\0\0",
             b"\x01\0\0\0\x01\0\0\0v\0\0\0\0",
             b"\x01\0\0\0\x03\0\0\0\0\0\0\0\x01\0\0\0p",
@@ -226,7 +257,7 @@ mod tests {
         ];
         let content = content.concat();
         let checksum = crc32c::crc32c(&content).to_le_bytes();
-        let golden = [&b"ZONEMQEM\x01\0\0\0\x9e\0\0\0"[..], &checksum, &content].concat();
+        let golden = [&b"ZONEMQEM\x01\0\0\0\xae\0\0\0"[..], &checksum, &content].concat();
         assert_eq!(mark.encode(6), golden);
         let file = [&golden[..], b"the rest of a longer mark"].concat();
         assert_eq!(EndMark::decode(&file), Some((6, mark)));

@@ -65,6 +65,13 @@ pub enum OpenError {
         path.display()
     )]
     NotASegment { path: PathBuf },
+    /// The newest segment is another file than the end mark says. Its records must not be taken for this node's.
+    #[error(
+        "the log is damaged: {} belongs to another log than the files end-mark-* beside it; restore the file, or remove \
+         this node's data and let the node rejoin",
+        path.display()
+    )]
+    ForeignSegment { path: PathBuf },
     /// A segment is missing that is still needed.
     #[error(
         "the log is damaged: {} is missing; restore the file, or remove this node's data and let the node rejoin",

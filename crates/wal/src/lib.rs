@@ -298,8 +298,7 @@ impl Wal {
     /// written.
     pub async fn has_room(&self) -> bool {
         let next = self.current_segment().next();
-        self.stats.until_attempted(next).await;
-        !self.stats.lacks_space()
+        self.stats.has_room_for(next).await
     }
 
     /// The full segments in which a group has data.

@@ -27,7 +27,7 @@ use crate::replay::Recovered;
 use crate::segment::{self, Contents, SegmentHeader, SegmentId};
 use crate::segment_file::{Current, Sealed, fill_with_zeros};
 use crate::summary::Summary;
-use crate::write_batch::{self, Condition, Tail};
+use crate::write_batch::{self, Tail};
 use losses::Losses;
 use segment_files::{SegmentFiles, SegmentStart};
 
@@ -98,7 +98,6 @@ pub(crate) async fn recover<W: World>(
             known_damage: Vec::new(),
         },
         expected: BTreeSet::new(),
-        may_lack_retirements: false,
         without_summary: Vec::new(),
     };
     let mut segments = recovery.read_starts(ids).await?;
@@ -163,10 +162,8 @@ struct Recovery<'w, W: World> {
     recovered: Recovered,
     losses: Losses,
     position: Position<File<W>>,
-    /// The segments that must exist: those in the latest opening, except for those that were retired since.
+    /// The segments that must exist: those in the latest opening or mark, except for those that were retired since.
     expected: BTreeSet<SegmentId>,
-    /// Whether records are lost that may have retired some of them.
-    may_lack_retirements: bool,
     without_summary: Vec<SegmentHeader>,
 }
 
@@ -203,7 +200,6 @@ impl<W: World> Recovery<'_, W> {
     fn begin(&mut self, segment: &SegmentStart) {
         if let Some(opening) = &segment.opening {
             self.expected = opening.segments.iter().copied().collect();
-            self.may_lack_retirements = false;
         }
         self.expected.insert(segment.id());
         let seed = segment.header.seed();
@@ -236,7 +232,11 @@ impl<W: World> Recovery<'_, W> {
                 let end = end.or(summary.as_ref().map(|summary| summary.end));
                 let end = end.and_then(|end| usize::try_from(end).ok());
                 let bytes = self.files.read(segment).await?;
-                let contents = segment::read(&header, &bytes, Tail::Durable { end });
+                let tail = match (end, self.losses.marked_end(header)) {
+                    (None, Some(marked)) => Tail::MayBeTorn { marked },
+                    _ => Tail::Durable { end },
+                };
+                let contents = segment::read(&header, &bytes, tail);
                 let (end, damage) = (contents.end as u64, self.losses.damage.len());
                 let full_length = marked_length.or(summary.as_ref().map(|it| it.length));
                 self.replay(segment, full_length.unwrap_or(length), contents);
@@ -258,10 +258,7 @@ impl<W: World> Recovery<'_, W> {
         usual_length: u64,
     ) -> Result<(), OpenError> {
         let (id, header) = (segment.id(), segment.header);
-        let marked = self.losses.marked_end(header);
-        let marked = marked
-            .and_then(|end| usize::try_from(end).ok())
-            .unwrap_or(0);
+        let marked = self.losses.marked_end(header).unwrap_or(0);
         let bytes = self.files.read(segment).await?;
         let contents = segment::read(&header, &bytes, Tail::MayBeTorn { marked });
         let (start, end) = (contents.last_write_start, contents.end);
@@ -279,7 +276,6 @@ impl<W: World> Recovery<'_, W> {
         self.replay(segment, marked_length.unwrap_or(length), contents);
         if is_truncated {
             self.losses.add_unknown(MarkedSegment { header, length });
-            self.may_lack_retirements = true;
         }
         self.position.is_truncated = is_truncated;
         self.position.last_write = write_batch::checksum_at(&bytes, start);
@@ -344,11 +340,14 @@ impl<W: World> Recovery<'_, W> {
                 let log = self.recovered.groups.entry(last_entry.group).or_default();
                 log.note_last_entry(*last_entry);
             }
-            self.may_lack_retirements |= write.condition == Condition::RecordsLost;
             if checks_end() {
                 let segment = MarkedSegment { header, length };
-                self.losses
+                let marked = self
+                    .losses
                     .after_write(segment, &write, &mut self.recovered);
+                if let Some(segments) = marked {
+                    self.expected = segments.into_iter().collect();
+                }
             }
         }
     }
@@ -374,9 +373,7 @@ impl<W: World> Recovery<'_, W> {
     /// its file.
     async fn remove_what_was_retired(&mut self) -> Result<(), OpenError> {
         let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
-        if let Some(missing) = self.expected.iter().find(|id| !is_there(id))
-            && !self.may_lack_retirements
-        {
+        if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
             return Err(OpenError::SegmentMissing {
                 path: self.files.path(*missing),
             });

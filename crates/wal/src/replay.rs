@@ -77,10 +77,13 @@ impl RecoveredGroup {
             Record::Vote { payload, .. } => {
                 self.vote = Some(payload.clone());
                 self.is_vote_restored = false;
+                // This election explains another term in the next entry.
+                self.is_last_in_doubt = false;
             }
             Record::Note { payload, .. } => self.note = Some(payload.clone()),
             Record::TruncateAfter { index, .. } => {
                 self.truncate_from(index.map_or(0, |index| index + 1));
+                self.is_last_in_doubt = false;
             }
             Record::PurgeThrough { index, payload, .. } => {
                 while let Some(first) = self.entries.front()

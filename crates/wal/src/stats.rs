@@ -62,11 +62,12 @@ impl Stats {
         before != lacks_space
     }
 
-    /// Waits for the first attempt to preallocate this segment.
-    pub(crate) async fn until_attempted(&self, segment: SegmentId) {
+    /// Waits for the first attempt to preallocate this segment, and returns whether there is room.
+    pub(crate) async fn has_room_for(&self, segment: SegmentId) -> bool {
         let mut attempted = self.attempted.subscribe();
         // The sender lives as long as `self`.
         let _ = attempted.wait_for(|latest| *latest >= segment.0).await;
+        !self.lacks_space()
     }
 
     /// Whether the disk was too full for the next segment at the last attempt. The rest of the current segment is then

@@ -50,6 +50,8 @@ pub(crate) struct Writer<W: World> {
     writes: u64,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
+    /// The newest damaged segment. It gets no summary, which would lack entries of a file that is put back.
+    damaged: Option<SegmentId>,
     marker: Marker,
     marking: Marking,
     shared: Arc<SharedIndex<W::Disk>>,
@@ -107,6 +109,12 @@ impl<W: World> Writer<W> {
             segment: marked(&current),
             end: current.end,
             last_write: position.last_write,
+            segments: position
+                .sealed
+                .iter()
+                .map(|it| it.id)
+                .chain([current.id()])
+                .collect(),
             groups: groups.map(|(id, log)| (*id, log.marked())).collect(),
             unknown_losses: position.unknown_losses,
             known_damage: position.known_damage,
@@ -123,13 +131,16 @@ impl<W: World> Writer<W> {
             current,
             writes: FEW_WRITES,
             buffer: Vec::new(),
+            damaged: recovered.damage.last().map(|it| it.segment),
             shared: shared.clone(),
         };
         if recovered.has_unknown_loss {
             // The next write may hide the evidence.
             writer.marker.flush().await?;
         }
-        if position.is_truncated {
+        // A file that is never written again can be replaced by an intact copy.
+        let is_damaged = writer.damaged == Some(writer.current.id());
+        if position.is_truncated || (is_damaged && writer.stats.has_room_for(first_new).await) {
             writer.begin_segment(first_new, &[]).await?;
         } else if writer.current.end == RECORDS_START {
             let opening = writer.opening(writer.current.id(), position.previous_end);
@@ -153,8 +164,8 @@ impl<W: World> Writer<W> {
     ) -> Result<(), DiskError> {
         if !records.is_empty() {
             self.write(records).await?;
-            while self.marking == Marking::EachWrite && !self.mark_if_space().await? {
-                sleep(SPACE_PAUSE).await;
+            if self.marking == Marking::EachWrite {
+                self.mark_if_space().await?;
             }
         }
         if !live.is_empty() {
@@ -164,12 +175,12 @@ impl<W: World> Writer<W> {
         Ok(())
     }
 
-    /// Makes the end mark durable. Returns `false` if the disk is too full for that: the previous mark is still true, and
+    /// Makes the end mark durable. A disk that is too full for that is no error: the previous mark is still true, and
     /// the log must be able to free space.
-    pub(crate) async fn mark_if_space(&mut self) -> Result<bool, DiskError> {
+    pub(crate) async fn mark_if_space(&mut self) -> Result<(), DiskError> {
         match self.marker.flush().await {
-            Err(error) if is_lack_of_space(&error.source) => Ok(false),
-            flushed => flushed.map(|()| true),
+            Err(error) if is_lack_of_space(&error.source) => Ok(()),
+            flushed => flushed,
         }
     }
 
@@ -181,7 +192,7 @@ impl<W: World> Writer<W> {
     /// See [`crate::Wal::clear_unknown_loss`].
     pub(crate) async fn clear_unknown_loss(&mut self) -> Result<(), DiskError> {
         self.marker.update(|mark| mark.unknown_losses.clear());
-        self.mark_if_space().await.map(drop)
+        self.mark_if_space().await
     }
 
     /// See [`crate::Wal::copy_into`].
@@ -236,15 +247,14 @@ impl<W: World> Writer<W> {
             .await?;
         let full = std::mem::replace(&mut self.current, prepared.into());
         self.shared.add_segment(&self.current);
-        // A truncated segment has no direct successor, and its summary would not fit the whole file.
-        if full.id().next() == id {
+        if self.damaged != Some(full.id()) {
             self.summarize(&full);
         }
         self.sealed.push(full.seal());
         self.uncache_old();
         self.write_out(&opening).await?;
         // Only the mark shows that the newest segment exists.
-        self.mark_if_space().await.map(drop)
+        self.mark_if_space().await
     }
 
     /// Drops the oldest cached segment from the page cache.
@@ -319,8 +329,8 @@ impl<W: World> Writer<W> {
         self.marker.update(|mark| {
             (mark.segment, mark.end) = (marked(&self.current), end);
             mark.last_write = write_batch::checksum_at(&bytes, 0);
-            for record in records_of(stored) {
-                mark.groups.entry(record.group()).or_default().apply(record);
+            for record in stored {
+                mark.apply(record);
             }
         });
         if bytes.capacity() <= BUFFER_BYTES {

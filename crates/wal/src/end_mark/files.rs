@@ -21,7 +21,7 @@ pub(crate) async fn load(
     disk: &impl Disk,
     directory: &Path,
 ) -> Result<Option<(u64, EndMark)>, DiskError> {
-    let mut marks = Vec::new();
+    let (mut marks, mut failure) = (Vec::new(), None);
     for path in END_MARK_FILES.map(|name| directory.join(name)) {
         let read = async {
             let file = disk.open(&path, OpenMode::Read).await?;
@@ -31,8 +31,13 @@ pub(crate) async fn load(
         match read.await {
             Ok(bytes) => marks.extend(EndMark::decode(&bytes)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(DiskError::new(&path, error)),
+            Err(error) => failure = Some(DiskError::new(&path, error)),
         }
+    }
+    match failure {
+        Some(error) if marks.is_empty() => return Err(error),
+        Some(error) => tracing::warn!(%error, "one end mark cannot be read: using the other"),
+        None => {}
     }
     Ok(marks.into_iter().max_by_key(|(sequence, _)| *sequence))
 }

@@ -3,6 +3,7 @@
 
 use crate::damage::{DamageKind, DamagedWrite};
 use crate::end_mark::{EndMark, MarkedSegment};
+use crate::record::{Record, Stored};
 use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
 use crate::write_batch::{Condition, WriteBatch};
@@ -31,8 +32,13 @@ impl Losses {
         let Some(mark) = mark else {
             return Losses::default();
         };
+        let mut next = mark.segment.header.id.next();
+        if mark.unknown_losses.contains(&mark.segment) {
+            // The log skips a number after a truncated segment.
+            next = next.next();
+        }
         // Otherwise a release without marks has run since, and may have removed segments that follow the mark.
-        let is_recent = newest <= Some(mark.segment.header.id.next());
+        let is_recent = newest <= Some(next);
         Losses {
             known_damage: mark.known_damage.clone(),
             earlier: mark.unknown_losses.clone(),
@@ -47,9 +53,12 @@ impl Losses {
     }
 
     /// The marked end, if it is in this segment.
-    pub(super) fn marked_end(&self, header: SegmentHeader) -> Option<u64> {
-        let mark = self.mark.as_ref()?;
-        (mark.segment.header == header).then_some(mark.end)
+    pub(super) fn marked_end(&self, header: SegmentHeader) -> Option<usize> {
+        let mark = self
+            .mark
+            .as_ref()
+            .filter(|it| it.segment.header == header)?;
+        usize::try_from(mark.end).ok()
     }
 
     /// The length that a segment must have according to the mark. Such a segment must be read.
@@ -80,13 +89,6 @@ impl Losses {
 
     /// To be called when the damage of a segment has been reported, before its writes are replayed.
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
-        let is_replaced = |mark: &mut EndMark| {
-            mark.segment.header.id == header.id && mark.segment.header != header
-        };
-        if let Some(mark) = self.mark.take_if(is_replaced) {
-            self.report(header.id, 0, DamageKind::Replaced);
-            self.add_unknown(mark.segment);
-        }
         if self.damage.iter().all(|it| it.segment != header.id) {
             let before = self.earlier.len();
             self.earlier.retain(|it| it.header != header);
@@ -94,13 +96,15 @@ impl Losses {
         }
     }
 
-    /// To be called when a write has been replayed. If the mark follows it, the groups get their marked state.
+    /// To be called when a write has been replayed. If the mark follows it, the groups get their marked state, and the
+    /// marked segments are returned.
     pub(super) fn after_write(
         &mut self,
         segment: MarkedSegment,
         write: &WriteBatch,
         recovered: &mut Recovered,
-    ) {
+    ) -> Option<Vec<SegmentId>> {
+        let mut segments = None;
         let end = write.end as u64;
         let is_reached = |it: &mut EndMark| it.segment.header == segment.header && it.end <= end;
         let mark = self.mark.take_if(is_reached);
@@ -110,8 +114,9 @@ impl Losses {
                 let log = recovered.groups.entry(id).or_default();
                 log.apply_mark(id, group);
             }
+            segments = Some(mark.segments);
             if end == mark.end {
-                return;
+                return segments;
             }
         }
         if write.condition == Condition::RecordsLost {
@@ -119,7 +124,10 @@ impl Losses {
             for log in recovered.groups.values_mut() {
                 log.doubt_last_entry();
             }
+        } else if may_follow_a_repair(write) {
+            self.unknown.clear();
         }
+        segments
     }
 
     /// Whether the mark describes this log. A release without marks takes a lost end for a torn write, and overwrites it.
@@ -152,11 +160,23 @@ impl Losses {
     }
 }
 
+/// Damage stays in the log after its repair. Without a mark, it counts as dealt with if such a write follows, since every
+/// release writes one when it finds a loss. Gaps in the entries are noticed all the same.
+fn may_follow_a_repair(write: &WriteBatch) -> bool {
+    let mut records = write.records.iter();
+    records.any(|(_, it)| {
+        matches!(
+            it,
+            Stored::Record(Record::Vote { .. } | Record::TruncateAfter { .. })
+        )
+    })
+}
+
 /// Where damage is found again. A missing or very short file gets a new header.
 fn place_of(damage: &DamagedWrite) -> (SegmentId, u64) {
     let offset = match damage.kind {
         DamageKind::Truncated | DamageKind::Missing => damage.offset.max(RECORDS_START),
-        DamageKind::Unreadable | DamageKind::Replaced => damage.offset,
+        DamageKind::Unreadable => damage.offset,
     };
     (damage.segment, offset)
 }

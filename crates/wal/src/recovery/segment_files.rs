@@ -113,6 +113,9 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let (file, length, begin) = load.await.map_err(self.error(id))?;
         let marked = marked.filter(|header| header.id == id);
         let (header, header_is_intact) = match (SegmentHeader::decode(id, &begin), marked) {
+            (Ok((found, _)), Some(marked)) if found != marked => {
+                return Err(OpenError::ForeignSegment { path });
+            }
             (Ok(decoded), _) => decoded,
             (Err(HeaderError::NotASegment), Some(marked)) => (marked, false),
             (Err(HeaderError::NotASegment), None) => return Err(OpenError::NotASegment { path }),

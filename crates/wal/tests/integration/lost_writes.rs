@@ -302,6 +302,91 @@ fn a_segment_that_is_put_back_makes_the_log_whole() {
 }
 
 #[test]
+fn damage_to_the_newest_segment_does_not_excuse_a_missing_older_one() {
+    run(async {
+        let world = FakeWorld::new(1);
+        written(&world, &entries(1, 0..70)).await;
+        let (disk, older) = (world.fake_disk(), world.fake_disk().segments().remove(1));
+        disk.forget(&older);
+        disk.forget(&newest(&world));
+        assert!(
+            matches!(opened(&world).await, Err(OpenError::SegmentMissing { path }) if path == older)
+        );
+    });
+}
+
+#[test]
+fn a_power_cut_while_a_damaged_log_is_opened_does_not_hide_the_loss() {
+    run(async {
+        let intact = FakeWorld::new(1);
+        written(&intact, &entries(1, 0..9)).await;
+        for (operations, variant) in (0..80).flat_map(|it| (0..4).map(move |variant| (it, variant)))
+        {
+            let (is_cut, keeps_unsynced) = (variant < 2, variant % 2 == 0);
+            let world = intact.with_disk(intact.fake_disk().copy());
+            let disk = world.fake_disk();
+            disk.edit(&newest(&world), |bytes| {
+                if is_cut {
+                    bytes.truncate(5_000);
+                } else {
+                    bytes[5_000..].fill(0);
+                }
+            });
+            disk.power_off_after(operations);
+            drop(Wal::open(&world, options()).await);
+            disk.lose_power(|| keeps_unsynced);
+            let (recovered, _) = opened(&world.restarted()).await.unwrap();
+            let found = (recovered.groups[&GROUP].lost, recovered.has_unknown_loss);
+            assert_eq!(
+                found,
+                (Some(EntryId { term: 1, index: 8 }), is_cut),
+                "{operations}, {variant}"
+            );
+        }
+    });
+}
+
+#[test]
+fn a_segment_of_another_log_is_refused() {
+    run(async {
+        let (own, other) = (FakeWorld::new(1), FakeWorld::new(2));
+        written(&own, &entries(1, 0..3)).await;
+        written(&other, &entries(1, 0..3)).await;
+        let foreign = other.fake_disk().edit(&newest(&other), std::mem::take);
+        own.fake_disk()
+            .edit(&newest(&own), |bytes| *bytes = foreign);
+        assert!(matches!(
+            opened(&own).await,
+            Err(OpenError::ForeignSegment { .. })
+        ));
+    });
+}
+
+#[test]
+fn old_damage_costs_nothing_when_the_marks_are_lost_or_the_file_is_put_back() {
+    run(async {
+        let world = FakeWorld::new(1);
+        written(&world, &entries(1, 0..3)).await;
+        let (disk, path) = (world.fake_disk(), newest(&world));
+        let from = end_of_data(&world, &path);
+        written(&world, &[Step::Append(vec![vote(GROUP, "lost")])]).await;
+        let original = disk.edit(&path, |bytes| bytes.clone());
+        disk.edit(&path, |bytes| bytes[from..].fill(0));
+        written(&world, &entries(2, 3..5)).await;
+
+        for path in marks() {
+            disk.forget(&path);
+        }
+        let (recovered, held) = opened(&world).await.unwrap();
+        assert!(!recovered.has_unknown_loss);
+        assert_eq!(held[&GROUP].entries.len(), 5);
+
+        disk.edit(&path, |bytes| *bytes = original);
+        assert_eq!(opened(&world).await.unwrap().1, held);
+    });
+}
+
+#[test]
 fn entries_whose_truncation_is_lost_do_not_return() {
     run(async {
         for has_mark in [true, false] {
