@@ -342,6 +342,8 @@ pub struct LogDamage {
     pub last_index: u64,
     /// How many entries are intact, but of no use because they follow a damaged one.
     pub intact_entries: u64,
+    /// How many messages in its snapshot have lost their bodies.
+    pub missing_bodies: u64,
     /// Whether it may have had later entries as well.
     pub is_end_unknown: bool,
 }

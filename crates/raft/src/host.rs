@@ -5,15 +5,16 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::{OnceCell, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zonemq_wal::{GroupId, Wal};
-use zonemq_world::World;
+use zonemq_world::{Clock, World};
 
 use crate::background::Background;
 use crate::clock::lag_notes::LagNotes;
 use crate::codec::DecodeError;
 use crate::elections::node_heartbeats::NodeHeartbeats;
+use crate::repair::log_damage::KeptFiles;
 use crate::snapshots::schedule::{self, Scheduled};
 use crate::transport::peers::Peers;
 use crate::transport::rpc_server::ServedGroups;
@@ -40,8 +41,7 @@ pub struct Host {
     pub(crate) served: ServedGroups,
     /// Whether the disk of this node or of a peer is full.
     pub(crate) lacks_space: Arc<AtomicBool>,
-    /// Set when the damaged files were copied for a recovery. One copy has the data of all groups.
-    pub(crate) kept_files: Arc<OnceCell<()>>,
+    pub(crate) kept_files: Arc<KeptFiles>,
     scheduled: mpsc::UnboundedSender<Scheduled>,
     _tasks: JoinSet<()>,
 }
@@ -81,7 +81,7 @@ impl Host {
             heartbeats,
             served: ServedGroups::default(),
             lacks_space,
-            kept_files: Arc::default(),
+            kept_files: KeptFiles::new(world.clock().now_millis()),
             scheduled,
             _tasks: tasks,
         }))

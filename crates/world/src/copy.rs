@@ -8,8 +8,19 @@ use crate::{Disk, DiskFile, OpenMode};
 /// How much is read at once.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Copies a file to a new one, which is durable after [`Disk::sync_dir`].
+/// Copies a file in place of any earlier attempt. The copy is durable after [`Disk::sync_dir`].
 pub async fn copy_file(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
+    // If this fails for another reason than that there is no such file, so does the next step.
+    let _ = disk.remove(to).await;
+    let copied = copy_to_new(disk, from, to).await;
+    if copied.is_err() {
+        // Half a copy would only take up space.
+        let _ = disk.remove(to).await;
+    }
+    copied
+}
+
+async fn copy_to_new(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
     let source = disk.open(from, OpenMode::Read).await?;
     let length = source.len().await?;
     let copy = disk.open(to, OpenMode::CreateNew).await?;
@@ -23,6 +34,7 @@ pub async fn copy_file(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<(
 
 /// The same for a file that never changes. It needs no space if the disk has hard links.
 pub async fn link_or_copy(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
+    let _ = disk.remove(to).await;
     match disk.hard_link(from, to).await {
         Ok(()) => Ok(()),
         Err(_) => copy_file(disk, from, to).await,

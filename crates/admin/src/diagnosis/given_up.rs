@@ -17,6 +17,8 @@ pub struct GivenUp {
     pub entries: u64,
     /// At least so many of them are intact.
     pub intact_entries: u64,
+    /// The most bodies of earlier messages that one of these nodes lacks.
+    pub missing_bodies: u64,
     /// Whether there may have been further entries.
     pub is_end_unknown: bool,
 }
@@ -36,6 +38,7 @@ impl GivenUp {
                 damaged: BTreeSet::from([node]),
                 entries: damage.last_index.saturating_sub(kept),
                 intact_entries: usable + damage.intact_entries.saturating_sub(kept_intact),
+                missing_bodies: damage.missing_bodies,
                 is_end_unknown: damage.is_end_unknown,
             })
         });
@@ -43,6 +46,7 @@ impl GivenUp {
             damaged: &one.damaged | &other.damaged,
             entries: one.entries.max(other.entries),
             intact_entries: one.intact_entries.max(other.intact_entries),
+            missing_bodies: one.missing_bodies.max(other.missing_bodies),
             is_end_unknown: one.is_end_unknown || other.is_end_unknown,
         })
     }
@@ -62,6 +66,13 @@ impl fmt::Display for GivenUp {
         }
         if self.is_end_unknown {
             f.write_str(", and any that were written after the last end mark")?;
+        }
+        if self.missing_bodies > 0 {
+            write!(
+                f,
+                ". Earlier messages whose bodies are lost, unless another node has them: {}",
+                self.missing_bodies
+            )?;
         }
         f.write_str(
             ". An entry can hold many messages. The old files are kept in store/before-recovery-*.",

@@ -158,6 +158,7 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         damage: group.log_damage().map(|it| LogDamage {
             last_index: it.last_index,
             intact_entries: it.intact_entries,
+            missing_bodies: it.missing_bodies,
             is_end_unknown: it.is_end_unknown,
         }),
         may_lead: group.may_lead(),

@@ -181,7 +181,7 @@ impl GroupService {
     /// To be called before a recovery gives up entries.
     pub(crate) async fn keep_damaged_files(&self) -> Result<(), KeepError> {
         match self.unrepaired() {
-            Some(damaged) => damaged.keep(&self.snapshot_receiver, self.time.now()).await,
+            Some(damaged) => damaged.keep(&self.snapshot_receiver).await,
             None => Ok(()),
         }
     }

@@ -167,7 +167,7 @@ impl GroupStore {
             background.drop.clone(),
         );
         Ok(GroupStore {
-            damaged_log: DamagedLog::of(wal, &recovered, log.last(), snapshots, &host.kept_files),
+            damaged_log: DamagedLog::of(&repair, &recovered, snapshots, &host.kept_files),
             contents: MessageBodies {
                 log: log.clone(),
                 repair,

@@ -353,16 +353,16 @@ impl NodeStatus {
                 Some(format!("n{id} is receiving a copy of all data."))
             }
             (ReplicaCopy::Empty, _) if self.last_log_index > Some(0) => Some(format!(
-                "n{id} has older data than before: its machine was reset to a snapshot, or its folder was \
-                 replaced by an old copy. It waits until the other nodes have elected a leader. If too many of \
-                 them are permanently lost, use `zonemq recover`."
+                "n{id} has older data than before: its log is damaged, its machine was reset to a snapshot, or its \
+                 folder was replaced by an old copy. It waits until the other nodes have elected a leader. If too \
+                 many of them are permanently lost, use `zonemq recover`."
             )),
             (ReplicaCopy::Empty, _) => Some(format!(
                 "n{id} has no data, and waits until the other nodes have elected a leader. If too many of them \
                  are permanently lost, use `zonemq recover`."
             )),
             (ReplicaCopy::Filling, Some(until)) => Some(format!(
-                "n{id} has lost data, and is receiving it from the leader: entry {} of {until}.",
+                "n{id} has lost data, and needs a leader to send it: entry {} of {until}.",
                 self.applied_index.unwrap_or(0)
             )),
             _ => None,

@@ -29,6 +29,8 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// After this time, nodes no longer name a leader that has died.
 const UNKNOWN_FOR: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(300);
+/// A step that fails so often in a row is reported, since it may need the operator.
+const LASTING_FAILURE: u32 = 10;
 
 /// The node that plans and coordinates.
 struct Coordinator<'v> {
@@ -154,7 +156,7 @@ impl Coordinator<'_> {
     ) -> Result<(Diagnosis, BTreeSet<u64>), Failure> {
         let (mut shown, mut removed) = (first.sources(), first.removed.clone());
         let mut until = Instant::now() + TIMEOUT;
-        let mut failures = Vec::new();
+        let (mut failures, mut attempts) = (Vec::new(), 0);
         loop {
             // The plan can change while the operator reads it, and after each step.
             let plan = self.ask(&request).await?;
@@ -186,6 +188,10 @@ impl Coordinator<'_> {
             };
             *has_begun = true;
             failures = self.ask(&step).await?.failures;
+            attempts = if failures.is_empty() { 0 } else { attempts + 1 };
+            if attempts == LASTING_FAILURE {
+                print_line!("Still trying: {}.", failures.join("; "));
+            }
             sleep(PAUSE).await;
         }
     }
