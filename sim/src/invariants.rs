@@ -115,7 +115,10 @@ impl Invariants {
         let is_damaged = self.damaged == Some(index);
         let abstains = is_damaged && status.copy == CopyState::Empty;
         let knows_its_loss = is_damaged && status.copy != CopyState::Complete;
-        if status.vote_term < voted && !abstains {
+        // It follows no leader before the term of the entry that it waits for, and votes only in later terms.
+        let awaited = group.missing_until().filter(|_| is_damaged);
+        let lowest_term = status.vote_term.max(awaited.map_or(0, |(term, _)| term));
+        if lowest_term < voted && !abstains {
             self.report_of(
                 group.id(),
                 Broken::DurableVotes,
