@@ -68,7 +68,7 @@ pub enum OpenError {
     /// The newest segment is another file than the end mark says. Its records must not be taken for this node's.
     #[error(
         "the log is damaged: {} belongs to another log than the files end-mark-* beside it; restore the file, or remove \
-         this node's data and let the node rejoin",
+         this node's data and let the node rejoin. If a release before 0.4.0 has run last, delete only end-mark-*",
         path.display()
     )]
     ForeignSegment { path: PathBuf },

@@ -10,6 +10,7 @@ mod segment_files;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -124,7 +125,25 @@ pub(crate) async fn recover<W: World>(
         progress.add_done(segment.bytes());
     }
     recovery.remove_what_was_retired().await?;
-    Ok(recovery.finish())
+    let (recovered, position) = recovery.finish();
+    if access == Access::ReadWrite {
+        log_damage(directory, &recovered);
+    }
+    Ok((recovered, position))
+}
+
+fn log_damage(directory: &Path, recovered: &Recovered) {
+    let directory = directory.display();
+    let lacks_data =
+        recovered.has_unknown_loss || recovered.groups.values().any(|log| log.lost.is_some());
+    for damage in &recovered.damage {
+        if lacks_data || !damage.is_known {
+            tracing::error!(%directory, %damage, "a write that was durable is damaged");
+        }
+    }
+    if !recovered.has_end_mark && !recovered.groups.is_empty() {
+        tracing::info!(%directory, "the log has no readable end mark: writing a new one");
+    }
 }
 
 /// Whether a lost end of the log is noticed. That would also hide the other bugs that lose writes.

@@ -113,6 +113,12 @@ impl RecoveredGroup {
         self.find_gap();
     }
 
+    /// The last entry that the log should have, even if it is purged.
+    pub(crate) fn last_index(&self) -> Option<u64> {
+        let purged = self.purged.as_ref().map(|(index, _)| *index);
+        self.ids.last().map(|last| last.index).or(purged)
+    }
+
     /// Records the last entry of a damaged batch.
     pub(crate) fn note_last_entry(&mut self, LastEntry { term, index, .. }: LastEntry) {
         self.ids.push(EntryId { term, index });

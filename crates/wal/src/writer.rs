@@ -1,6 +1,7 @@
 //! Writes batches to the current segment, makes each durable with one fdatasync, and adds them to the index. Also
 //! starts and retires segments.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -52,6 +53,8 @@ pub(crate) struct Writer<W: World> {
     buffer: Vec<u8>,
     /// The newest damaged segment. It gets no summary, which would lack entries of a file that is put back.
     damaged: Option<SegmentId>,
+    /// The groups that have lost entries, and have not continued since. Damaged segments stay for them.
+    unrepaired: BTreeSet<GroupId>,
     marker: Marker,
     marking: Marking,
     shared: Arc<SharedIndex<W::Disk>>,
@@ -69,7 +72,6 @@ impl<W: World> Writer<W> {
     ) -> Result<(Self, Arc<SharedIndex<W::Disk>>, Recovered), OpenError> {
         let (recovered, position) = recovery::recover(&world, &options, Access::ReadWrite).await?;
         let directory = options.directory;
-        log_damage(&directory, &recovered);
         let first_new = match &position.current {
             // The opening of a direct successor would state where the truncated segment ended, which is unknown.
             Some(current) if position.is_truncated => current.id().next().next(),
@@ -131,28 +133,51 @@ impl<W: World> Writer<W> {
             current,
             writes: FEW_WRITES,
             buffer: Vec::new(),
+            unrepaired: recovered
+                .groups
+                .iter()
+                .filter_map(|(id, log)| log.lost.map(|_| *id))
+                .collect(),
             damaged: recovered.damage.last().map(|it| it.segment),
             shared: shared.clone(),
         };
+        writer
+            .resume(
+                &recovered,
+                position.is_truncated,
+                position.previous_end,
+                first_new,
+            )
+            .await?;
+        Ok((writer, shared, recovered))
+    }
+
+    /// Prepares the recovered log for appends, and marks its end. `first_new` is being preallocated.
+    async fn resume(
+        &mut self,
+        recovered: &Recovered,
+        is_truncated: bool,
+        previous_end: u64,
+        first_new: SegmentId,
+    ) -> Result<(), DiskError> {
         if recovered.has_unknown_loss {
             // The next write may hide the evidence.
-            writer.marker.flush().await?;
+            self.marker.flush().await?;
         }
         // A file that is never written again can be replaced by an intact copy.
-        let is_damaged = writer.damaged == Some(writer.current.id());
-        if position.is_truncated || (is_damaged && writer.stats.has_room_for(first_new).await) {
-            writer.begin_segment(first_new, &[]).await?;
-        } else if writer.current.end == RECORDS_START {
-            let opening = writer.opening(writer.current.id(), position.previous_end);
-            writer.write_out(&opening).await?;
+        let is_damaged = self.damaged == Some(self.current.id());
+        if is_truncated || (is_damaged && self.stats.has_room_for(first_new).await) {
+            self.begin_segment(first_new, &[]).await?;
+        } else if self.current.end == RECORDS_START {
+            let opening = self.opening(self.current.id(), previous_end);
+            self.write_out(&opening).await?;
         } else if recovered.damage.iter().any(|damage| !damage.is_known)
             || recovered.groups.values().any(|log| log.is_vote_restored)
         {
             // The mark may have the only copy of some of them.
-            writer.write(&writer.small_records()).await?;
+            self.write(&self.small_records()).await?;
         }
-        writer.mark_if_space().await?;
-        Ok((writer, shared, recovered))
+        self.mark_if_space().await
     }
 
     /// Makes records durable, and removes segments without live data. After an error the log must not be written any
@@ -375,6 +400,9 @@ impl<W: World> Writer<W> {
 
     fn note(&mut self, stored: &[Stored], offsets: &[usize]) {
         for record in records_of(stored) {
+            if let Record::Entry { group, .. } | Record::TruncateAfter { group, .. } = record {
+                self.unrepaired.remove(group);
+            }
             if matches!(record, Record::Entry { .. }) {
                 self.stats.count_entry();
             }
@@ -393,7 +421,11 @@ impl<W: World> Writer<W> {
     async fn retire_dead(&mut self) -> Result<(), DiskError> {
         let mark = self.marker.read(Clone::clone);
         let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);
-        let has_unknown_loss = |id| mark.unknown_losses.iter().any(|it| it.header.id == id);
+        let awaits_repair = |id| {
+            let is_damaged = mark.known_damage.iter().any(|(it, _)| *it == id);
+            (is_damaged && !self.unrepaired.is_empty())
+                || mark.unknown_losses.iter().any(|it| it.header.id == id)
+        };
         let is_garbage = |segment: &Sealed| {
             let entry_index = &self.shared.index().entry_index;
             let last_indexes = entry_index.last_indexes(segment.id);
@@ -402,7 +434,7 @@ impl<W: World> Writer<W> {
         let dead = self
             .sealed
             .iter()
-            .filter(|it| is_garbage(it) && !has_unknown_loss(it.id));
+            .filter(|it| is_garbage(it) && !awaits_repair(it.id));
         let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();
         if segments.is_empty() {
             return Ok(());
@@ -426,20 +458,6 @@ fn marked<F>(current: &Current<F>) -> MarkedSegment {
     MarkedSegment {
         header: current.header,
         length: current.length,
-    }
-}
-
-fn log_damage(directory: &Path, recovered: &Recovered) {
-    let directory = directory.display();
-    let lacks_data =
-        recovered.has_unknown_loss || recovered.groups.values().any(|log| log.lost.is_some());
-    for damage in &recovered.damage {
-        if lacks_data || !damage.is_known {
-            tracing::error!(%directory, %damage, "a write that was durable is damaged");
-        }
-    }
-    if !recovered.has_end_mark && !recovered.groups.is_empty() {
-        tracing::info!(%directory, "the log has no readable end mark: writing a new one");
     }
 }
 

@@ -1,9 +1,11 @@
 //! Decides what damage has cost. The end mark tells exactly what each group had before it. Of writes that are lost
 //! after it, not even the group is known.
 
+use std::collections::BTreeMap;
+
 use crate::damage::{DamageKind, DamagedWrite};
 use crate::end_mark::{EndMark, MarkedSegment};
-use crate::record::{Record, Stored};
+use crate::record::{GroupId, Record, Stored};
 use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
 use crate::write_batch::{Condition, WriteBatch};
@@ -24,6 +26,7 @@ pub(super) struct Losses {
     is_restored: bool,
     /// Segments with lost writes that the mark has not accounted for.
     unknown: Vec<MarkedSegment>,
+    since_loss: SinceLoss,
 }
 
 impl Losses {
@@ -121,10 +124,11 @@ impl Losses {
         }
         if write.condition == Condition::RecordsLost {
             self.add_unknown(segment);
+            self.since_loss = SinceLoss::begin(recovered);
             for log in recovered.groups.values_mut() {
                 log.doubt_last_entry();
             }
-        } else if may_follow_a_repair(write) {
+        } else if !self.unknown.is_empty() && self.since_loss.is_settled_by(write, recovered) {
             self.unknown.clear();
         }
         segments
@@ -160,16 +164,39 @@ impl Losses {
     }
 }
 
-/// Damage stays in the log after its repair. Without a mark, it counts as dealt with if such a write follows, since every
-/// release writes one when it finds a loss. Gaps in the entries are noticed all the same.
-fn may_follow_a_repair(write: &WriteBatch) -> bool {
-    let mut records = write.records.iter();
-    records.any(|(_, it)| {
-        matches!(
-            it,
-            Stored::Record(Record::Vote { .. } | Record::TruncateAfter { .. })
-        )
-    })
+/// What follows lost writes that no mark covers. Damage stays in the log after its repair, and must not count for ever.
+#[derive(Default)]
+struct SinceLoss {
+    /// The groups whose logs have not grown since, with their last indexes. In the others, a loss shows as a gap.
+    unchanged: BTreeMap<GroupId, u64>,
+    has_vote: bool,
+}
+
+impl SinceLoss {
+    fn begin(recovered: &Recovered) -> SinceLoss {
+        let groups = recovered.groups.iter();
+        SinceLoss {
+            unchanged: groups
+                .filter_map(|(id, log)| Some((*id, log.last_index()?)))
+                .collect(),
+            has_vote: false,
+        }
+    }
+
+    /// Whether the loss is known or dealt with after this write.
+    fn is_settled_by(&mut self, write: &WriteBatch, recovered: &Recovered) -> bool {
+        for (_, stored) in &write.records {
+            match stored {
+                // A recovery writes this, and so does a release without marks when it finds the loss.
+                Stored::Record(Record::TruncateAfter { .. }) => return true,
+                Stored::Record(Record::Vote { .. }) => self.has_vote = true,
+                _ => {}
+            }
+        }
+        self.unchanged
+            .retain(|id, last| recovered.groups[id].last_index() <= Some(*last));
+        self.has_vote && self.unchanged.is_empty()
+    }
 }
 
 /// Where damage is found again. A missing or very short file gets a new header.

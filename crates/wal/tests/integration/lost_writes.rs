@@ -1,6 +1,8 @@
 //! Cuts, zeroes, overwrites and removes the files of a log. A loss must never look like a torn write, and an end mark
 //! must never cause a false alarm.
 
+mod without_marks;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -14,7 +16,7 @@ use crate::fake_world::FakeWorld;
 use crate::model::{Groups, held, without_empty};
 use crate::random_source::RandomSource;
 use crate::run;
-use crate::sample_log::{GROUP, Step, entry, options, play, states, steps, vote};
+use crate::sample_log::{GROUP, OTHER, Step, entry, options, play, states, steps, vote};
 
 /// Writes that are older than this at a crash are covered by the end mark.
 const WINDOW: Duration = Duration::from_millis(100);
@@ -70,16 +72,6 @@ fn end_of_data(world: &FakeWorld, path: &Path) -> usize {
 
 fn marks() -> [PathBuf; 2] {
     END_MARK_FILES.map(|name| options().directory.join(name))
-}
-
-/// Appends like a release that neither reads nor writes end marks.
-async fn written_without_marks(world: &FakeWorld, steps: &[Step]) {
-    let disk = world.fake_disk();
-    let old = marks().map(|path| disk.edit(&path, std::mem::take));
-    written(world, steps).await;
-    for (path, old) in marks().into_iter().zip(old) {
-        disk.edit(&path, |bytes| *bytes = old);
-    }
 }
 
 /// Damages one place of any file, and says how.
@@ -363,30 +355,6 @@ fn a_segment_of_another_log_is_refused() {
 }
 
 #[test]
-fn old_damage_costs_nothing_when_the_marks_are_lost_or_the_file_is_put_back() {
-    run(async {
-        let world = FakeWorld::new(1);
-        written(&world, &entries(1, 0..3)).await;
-        let (disk, path) = (world.fake_disk(), newest(&world));
-        let from = end_of_data(&world, &path);
-        written(&world, &[Step::Append(vec![vote(GROUP, "lost")])]).await;
-        let original = disk.edit(&path, |bytes| bytes.clone());
-        disk.edit(&path, |bytes| bytes[from..].fill(0));
-        written(&world, &entries(2, 3..5)).await;
-
-        for path in marks() {
-            disk.forget(&path);
-        }
-        let (recovered, held) = opened(&world).await.unwrap();
-        assert!(!recovered.has_unknown_loss);
-        assert_eq!(held[&GROUP].entries.len(), 5);
-
-        disk.edit(&path, |bytes| *bytes = original);
-        assert_eq!(opened(&world).await.unwrap().1, held);
-    });
-}
-
-#[test]
 fn entries_whose_truncation_is_lost_do_not_return() {
     run(async {
         for has_mark in [true, false] {
@@ -416,61 +384,59 @@ fn entries_whose_truncation_is_lost_do_not_return() {
     });
 }
 
-#[test]
-fn an_old_mark_raises_no_alarm_after_truncations_and_compaction() {
-    run(async {
-        let all = steps();
-        for (marked, count) in
-            (0..=all.len()).flat_map(|count| (0..count).map(move |it| (it, count)))
-        {
-            let world = FakeWorld::new(1);
-            written(&world, &all[..marked]).await;
-            written_without_marks(&world, &all[marked..count]).await;
-            let (recovered, held) = opened(&world).await.unwrap();
-            assert!(recovered.damage.is_empty() && !recovered.has_unknown_loss);
-            assert!(
-                recovered
-                    .groups
-                    .values()
-                    .all(|it| it.lost.is_none() && !it.is_vote_restored)
-            );
-            assert_eq!(
-                held,
-                without_empty(&states(&all[..count]).pop().unwrap()),
-                "{marked} of {count}"
-            );
-        }
-    });
+/// A log of two segments in which the last entry of a quiet group is zeroed. Returns the damaged segment.
+async fn with_a_quiet_group_damaged(world: &FakeWorld) -> PathBuf {
+    let (group, index, payload) = (OTHER, 4, "purged".into());
+    written(
+        world,
+        &[Step::Append(vec![
+            vote(GROUP, "n1"),
+            Record::PurgeThrough {
+                group,
+                index,
+                payload,
+            },
+        ])],
+    )
+    .await;
+    let (path, from) = (newest(world), end_of_data(world, &newest(world)));
+    written(world, &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")])]).await;
+    let until = end_of_data(world, &path);
+    written(world, &entries(1, 0..30)).await;
+    world
+        .fake_disk()
+        .edit(&path, |bytes| bytes[from..until].fill(0));
+    path
 }
 
 #[test]
-fn a_mark_is_ignored_if_a_release_without_marks_has_overwritten_its_writes() {
-    run(async {
-        for until in 3..8 {
-            let world = FakeWorld::new(1);
-            written(&world, &entries(1, 0..2)).await;
-            let end = end_of_data(&world, &newest(&world));
-            written(&world, &entries(1, 2..5)).await;
-            world
-                .fake_disk()
-                .edit(&newest(&world), |bytes| bytes[end..].fill(0));
-            written_without_marks(&world, &entries(2, 2..until)).await;
-            let (_, held) = opened(&world).await.unwrap();
-            assert_eq!(held[&GROUP].entries.len() as u64, until);
-        }
-    });
-}
-
-#[test]
-fn a_log_without_marks_can_be_written_on_a_full_disk() {
+fn a_damaged_segment_is_not_removed_before_its_group_is_repaired() {
     run(async {
         let world = FakeWorld::new(1);
-        written(&world, &entries(1, 0..2)).await;
-        for path in marks() {
-            world.fake_disk().forget(&path);
-        }
-        world.fake_disk().refuse_new_files_after(Duration::ZERO);
-        written(&world, &entries(1, 2..4)).await;
-        assert_eq!(opened(&world).await.unwrap().1[&GROUP].entries.len(), 4);
+        let path = with_a_quiet_group_damaged(&world).await;
+        let (group, index, payload) = (GROUP, 29, "purged".into());
+        // Otherwise, retiring would keep the segment of entry 2.
+        let moved = Record::Retained {
+            group,
+            index: 2,
+            parts: Vec::new(),
+        };
+        let purge = Step::Append(vec![
+            moved,
+            Record::PurgeThrough {
+                group,
+                index,
+                payload,
+            },
+        ]);
+        let retire = Step::Retire { through: 29 };
+        written(&world, &[purge, retire.clone()]).await;
+        assert!(world.fake_disk().segments().contains(&path));
+        written(
+            &world,
+            &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")]), retire],
+        )
+        .await;
+        assert!(!world.fake_disk().segments().contains(&path));
     });
 }

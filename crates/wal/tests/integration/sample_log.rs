@@ -8,7 +8,7 @@ use zonemq_wal::{GroupId, LiveData, Options, Part, Record, Wal};
 use crate::model::{Groups, apply};
 
 pub(crate) const GROUP: GroupId = GroupId(0);
-const OTHER: GroupId = GroupId(3);
+pub(crate) const OTHER: GroupId = GroupId(3);
 
 pub(crate) fn options() -> Options {
     Options {
