@@ -113,10 +113,9 @@ pub(crate) fn run(
     }
     let plan = faults::plan(scenario, case);
     let wants_faults = faults::are_wanted(scenario, case, &plan);
-    let busy = match case.seconds {
-        Some(seconds) => Duration::try_from_secs_f64(seconds).context("the length of the work")?,
-        None => scenario.run.seconds,
-    };
+    let busy = case.seconds.map(Duration::try_from_secs_f64).transpose();
+    let busy = busy.context("the length of the work")?;
+    let busy = busy.unwrap_or(scenario.run.seconds);
 
     let pool = ClientPool::waiting(load, workload::recorder());
     let client_zones = start_clients(

@@ -193,6 +193,15 @@ fn scenarios_pass_with_several_raft_groups_per_node() {
 }
 
 #[test]
+fn repeated_damage_to_one_disk_loses_nothing() {
+    let scenario = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/scenarios/repeated-damage.toml"
+    );
+    simulate(0, &["explore", scenario, "--seeds", "0..6"]);
+}
+
+#[test]
 fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
     for scenario in ["disk-damaged", "disk-damaged-synced"] {
         simulate(0, &["explore", scenario, "--seeds", "2..10"]);

@@ -10,7 +10,7 @@ use zonemq_scenario::{DiskSettings, Kind};
 use zonemq_wal::{Record, RegionKind, regions};
 
 use super::file::FileState;
-use super::{DiskState, SimDisk, is_log};
+use super::{DiskState, SimDisk, is_end_mark, is_log};
 
 /// A sector, and a block of the file system.
 const BLOCK_BYTES: [u16; 2] = [512, 4096];
@@ -162,6 +162,12 @@ impl DiskState {
         };
         let file = self.files.get_mut(self.names.get(path)?)?;
         match kind {
+            // Without any mark, the node meets the damage of earlier faults as after an upgrade.
+            Kind::FileLost if is_end_mark(path) => {
+                self.names.retain(|name, _| !is_end_mark(name));
+                self.durable_names.retain(|name, _| !is_end_mark(name));
+                Some("is lost with the other mark".to_owned())
+            }
             Kind::FileLost => {
                 self.names.remove(path);
                 self.durable_names.remove(path);
