@@ -8,6 +8,7 @@ pub(crate) mod clock;
 pub mod garbage;
 pub mod hash;
 pub mod inspect;
+mod memory;
 mod queries;
 pub(crate) mod sessions;
 pub mod snapshot;

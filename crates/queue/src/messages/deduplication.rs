@@ -150,6 +150,10 @@ impl Deduplication {
         }
     }
 
+    pub(crate) fn len(&self) -> u64 {
+        self.accepted.len() as u64
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.accepted.is_empty()
     }
