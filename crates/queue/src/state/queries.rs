@@ -132,17 +132,16 @@ impl State {
     }
 
     /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.
-    pub fn distinct_content_locations(
-        &self,
-    ) -> Box<dyn Iterator<Item = ContentLocation> + Send + '_> {
-        let all = self.content_locations();
-        if self.topics.is_empty() && !self.channels.are_used() {
-            return Box::new(all);
+    pub fn distinct_content_locations(&self) -> Vec<ContentLocation> {
+        // Growing the list would need up to three times its size.
+        let mut all = Vec::with_capacity(usize::try_from(self.messages()).unwrap_or(0));
+        all.extend(self.content_locations());
+        if !self.topics.is_empty() || self.channels.are_used() {
+            all.sort_unstable();
+            all.dedup();
+            all.shrink_to_fit();
         }
-        let mut all: Vec<ContentLocation> = all.collect();
-        all.sort_unstable();
-        all.dedup();
-        Box::new(all.into_iter())
+        all
     }
 
     /// The `KmsMasterKeyId` with which new messages of a queue are encrypted, or an empty string for the default key.

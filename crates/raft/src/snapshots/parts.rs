@@ -130,6 +130,7 @@ impl Parts {
             let Some((frame, bytes)) = self.frames.next(offset).await? else {
                 self.locations.sort_unstable();
                 self.locations.dedup();
+                self.locations.shrink_to_fit();
                 self.step = Step::Contents(0);
                 break;
             };

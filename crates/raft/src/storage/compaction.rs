@@ -15,7 +15,7 @@ use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
 
-use crate::background::{Background, Pace};
+use crate::background::{Background, Pace, Worker};
 use crate::repair::content_repair::{ContentRepair, append_retained};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
@@ -36,11 +36,22 @@ struct SnapshotTaken {
     through: u64,
 }
 
+/// The bodies that a snapshot needs. A compaction can wait and run for minutes. If it kept the state, each page that
+/// changes meanwhile would be in memory twice, and a purge would free nothing.
+#[derive(Debug)]
+struct LiveBodies {
+    locations: Vec<ContentLocation>,
+    through: u64,
+}
+
 /// Starts a compaction after each snapshot.
 #[derive(Clone, Debug)]
 pub(crate) struct Compactor {
     /// The latest snapshot after which no compaction has begun.
-    next: Arc<Mutex<Option<SnapshotTaken>>>,
+    next: Arc<Mutex<Option<LiveBodies>>>,
+    /// The latest snapshot whose bodies are not listed yet.
+    unlisted: Arc<Mutex<Option<SnapshotTaken>>>,
+    worker: Worker,
     taken: mpsc::Sender<()>,
     /// Each receiver is a [`CompactionPause`].
     pauses: watch::Sender<()>,
@@ -68,6 +79,8 @@ impl Compactor {
         let (taken, mut waiting) = mpsc::channel(1);
         let compactor = Compactor {
             next: Arc::default(),
+            unlisted: Arc::default(),
+            worker: background.compactor.clone(),
             taken,
             pauses: watch::Sender::default(),
         };
@@ -87,7 +100,7 @@ impl Compactor {
                     while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
                         let _ = timeout(SPACE_CHECK_INTERVAL, pauses.closed()).await;
                     }
-                    work.compact(&snapshot.state, snapshot.through).await;
+                    work.compact(&snapshot.locations, snapshot.through).await;
                 }
             }
         });
@@ -105,7 +118,17 @@ impl Compactor {
     /// it, since there may be no further one.
     pub(crate) fn snapshot_taken(&self, state: State, through: u64) {
         let snapshot = SnapshotTaken { state, through };
-        *self.next.lock() = Some(snapshot);
+        *self.unlisted.lock() = Some(snapshot);
+        let compactor = self.clone();
+        self.worker.spawn(async move { compactor.list_bodies() });
+    }
+
+    fn list_bodies(&self) {
+        let Some(SnapshotTaken { state, through }) = self.unlisted.lock().take() else {
+            return;
+        };
+        let locations = state.distinct_content_locations();
+        *self.next.lock() = Some(LiveBodies { locations, through });
         // If the channel is full, the task will wake up anyway.
         let _ = self.taken.try_send(());
     }
@@ -120,13 +143,11 @@ struct Work {
 }
 
 impl Work {
-    async fn compact(&self, state: &State, through: u64) {
+    async fn compact(&self, bodies: &[ContentLocation], through: u64) {
         let before = self.wal.current_segment();
         let mut bytes: BTreeMap<SegmentId, u64> = BTreeMap::new();
         let mut missing = Vec::new();
-        for (location, segment) in
-            with_segments(&self.wal, self.group, state.distinct_content_locations())
-        {
+        for (location, segment) in with_segments(&self.wal, self.group, bodies.iter().copied()) {
             match segment {
                 Some(segment) => *bytes.entry(segment).or_default() += u64::from(location.length),
                 None => missing.push(location),
@@ -140,11 +161,11 @@ impl Work {
         self.wal.retire(self.group, live.clone());
         // Most likely these messages were deleted after the snapshot.
         self.repair.restore_missing(missing).await;
-        self.rewrite_sparse(state, live).await;
+        self.rewrite_sparse(bodies, live).await;
     }
 
     /// Copies the live data of sparse segments to the end of the log.
-    async fn rewrite_sparse(&self, state: &State, mut live: LiveData) {
+    async fn rewrite_sparse(&self, bodies: &[ContentLocation], mut live: LiveData) {
         let purged = self.log.purged_index();
         let sealed = self.wal.sealed_segments(self.group);
         let sparse = sealed.iter().filter(|it| is_sparse(it, &live, purged));
@@ -153,7 +174,7 @@ impl Work {
         if sparse.is_empty() {
             return;
         }
-        for (location, segment) in with_segments(&self.wal, self.group, state.content_locations()) {
+        for (location, segment) in with_segments(&self.wal, self.group, bodies.iter().copied()) {
             if let Some(segment) = segment
                 && let Some(locations) = sparse.get_mut(&segment)
             {
