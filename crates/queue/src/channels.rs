@@ -31,10 +31,12 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use uuid::fmt::Hyphenated;
 use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::cluster::rules::RulesVersion;
 use crate::collections::counts::Counts;
+use crate::collections::memory::{MemoryCounter, arc_bytes};
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::directory::Directory;
@@ -79,6 +81,8 @@ pub(crate) struct Channels {
     forwarded: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
     /// The number of items that are messages.
     messages: u64,
+    /// The allocations of all items.
+    memory: MemoryCounter,
 }
 
 /// The channel to one group.
@@ -152,6 +156,7 @@ impl Channels {
     /// Appends an item, whether or not the channel is full. Returns the number after it.
     fn append(&mut self, to: GroupId, item: Arc<Item>) -> u64 {
         self.count(to, &item, 1);
+        self.memory.add(item.memory_bytes());
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
         channel.copy_bytes += item.content().map_or(item.size_bytes(), |_| 0);
@@ -171,6 +176,7 @@ impl Channels {
         channel.bytes -= item.size_bytes();
         channel.copy_bytes -= item.content().map_or(item.size_bytes(), |_| 0);
         self.count(to, &item, -1);
+        self.memory.subtract(item.memory_bytes());
         Some((number, item))
     }
 
@@ -293,6 +299,19 @@ impl Channels {
             .values()
             .map(|channel| channel.bytes as u64)
             .sum()
+    }
+
+    /// The approximate memory of the items and their indexes.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let items = self.outgoing.values().map(|it| it.items.memory_bytes());
+        // Each key has a copy of the name of a message group, which is often a UUID.
+        let names = (self.leaving.len() + self.ordered.len()) * arc_bytes(Hyphenated::LENGTH);
+        self.memory.bytes()
+            + items.sum::<usize>()
+            + names
+            + self.leaving.memory_bytes()
+            + self.ordered.memory_bytes()
+            + self.forwarded.memory_bytes()
     }
 
     /// The number of items in all channels.

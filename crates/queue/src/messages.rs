@@ -10,7 +10,9 @@ mod fair_order;
 mod fifo_order;
 pub mod identity;
 mod inspect;
+mod memory;
 mod notifications;
+mod optional_fields;
 mod pages;
 pub(crate) mod partition;
 pub mod receipt_handle;
@@ -22,13 +24,16 @@ mod requests;
 mod retention;
 mod snapshot;
 mod stored_message;
+mod visibility;
 
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
 use crate::cluster::rules::RulesVersion;
+use crate::collections::interner::Interner;
 use crate::collections::key_set::KeySet;
+use crate::collections::memory::MemoryCounter;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::ids::{MessageKey, QueueKey};
@@ -42,11 +47,13 @@ use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
 use delays::Delay;
+use notifications::Origin;
 use pages::Pages;
 pub(crate) use removed::Removed;
 pub(crate) use snapshot::MessagesPart;
+use stored_message::DeadLetterHistory;
 pub(crate) use stored_message::StoredMessage;
-use stored_message::{DeadLetterHistory, Visibility};
+use visibility::Visibility;
 
 /// The limit of SQS for messages in flight.
 pub(crate) const IN_FLIGHT_LIMIT: usize = 120_000;
@@ -75,6 +82,10 @@ pub(crate) struct Messages {
     /// The number of messages, or of message groups in a FIFO queue, that became receivable since the last call of
     /// [`take_became_receivable`](Self::take_became_receivable).
     became_receivable: u64,
+    origins: Interner<Origin>,
+    dead_letter_sources: Interner<QueueKey>,
+    /// The names of the groups of delayed messages in a standard queue, which are not part of the order yet.
+    delayed_names: MemoryCounter,
 }
 
 /// The order in which messages are received.
@@ -115,6 +126,9 @@ impl Messages {
             dead_letter_histories: PagedMap::default(),
             next: 0,
             became_receivable: 0,
+            origins: Interner::default(),
+            dead_letter_sources: Interner::default(),
+            delayed_names: MemoryCounter::default(),
         }
     }
 
@@ -152,17 +166,6 @@ impl Messages {
             self.aging.len() + self.older.len() as u64,
             "every message ages"
         );
-    }
-
-    /// Lets all messages of a group share one copy of its name.
-    fn share_group(&self, message: &mut StoredMessage) {
-        let shared = message.group().and_then(|group| match &self.order {
-            Order::Standard(order) => order.name_of(group),
-            Order::Fifo { order, .. } => order.name_of(group),
-        });
-        if let Some(shared) = shared {
-            message.set_group(shared);
-        }
     }
 
     fn visible(&self) -> u64 {
@@ -275,7 +278,8 @@ impl Messages {
     }
 
     /// Adds a message that a move task took from another queue, as a new message with the same content.
-    pub(crate) fn send_moved(&mut self, now: Millis, identity: Identity, moved: &StoredMessage) {
+    pub(crate) fn send_moved(&mut self, now: Millis, identity: Identity, moved: Removed) {
+        let moved = self.adopt(moved);
         self.insert(now, Delay::None, moved.moved(now, identity));
     }
 
@@ -301,12 +305,12 @@ impl Messages {
         delay: Delay,
         mut message: StoredMessage,
     ) {
-        message.visibility = match delay {
+        message.set_visibility(match delay {
             Delay::None => Visibility::Delayed { until: now },
             Delay::Until(until) => Visibility::Delayed { until },
             Delay::OfQueue => Visibility::DelayedByQueue,
-        };
-        self.share_group(&mut message);
+        });
+        self.share_names(&mut message);
         self.age(key, &message);
         if let Order::Standard(order) = &mut self.order {
             order.sent(message.group(), now);
@@ -330,7 +334,7 @@ impl Messages {
             unreachable!("a hidden message is in the queue");
         };
         let group = message.group().cloned();
-        let was_in_flight = match message.visibility {
+        let was_in_flight = match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {
                 unreachable!("the message is hidden")
             }
@@ -350,22 +354,22 @@ impl Messages {
                     order.landed(group.as_ref());
                 }
                 let position = FairOrder::position(key, message.receive_count, self.next);
-                message.visibility = if position == Position::of(key) {
+                message.set_visibility(if position == Position::of(key) {
                     Visibility::Visible
                 } else {
                     self.next += 1;
                     Visibility::VisibleAtTheBack(position)
-                };
+                });
                 order.show(position, key, group.as_ref());
                 self.became_receivable += 1;
             }
             Order::Fifo { order, .. } => {
                 let mut position = Position::of(key);
-                message.visibility = Visibility::Visible;
+                message.set_visibility(Visibility::Visible);
                 if was_in_flight && rules.match_sqs_exactly() && !is_injected(Bug::BackToTheFront) {
                     position = Position(self.next);
                     self.next += 1;
-                    message.visibility = Visibility::VisibleAtTheBack(position);
+                    message.set_visibility(Visibility::VisibleAtTheBack(position));
                 }
                 let unlocked = order.show(position, key, group_of(group));
                 self.became_receivable += u64::from(unlocked);
@@ -382,13 +386,13 @@ impl Messages {
             self.aging.remove(key);
         }
         let group = message.group();
-        match message.visibility {
+        match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {}
             Visibility::Delayed { until } => drop(self.delayed.remove(&(until, key))),
             Visibility::DelayedByQueue => drop(self.waiting.remove(key)),
             Visibility::InFlight { until } => drop(self.in_flight.remove(&(until, key))),
         }
-        match (&mut self.order, message.visibility) {
+        match (&mut self.order, message.visibility()) {
             (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {
                 self.count_delayed(group, -1);
             }
@@ -412,7 +416,7 @@ impl Messages {
     pub(crate) fn visible_message(&self, key: MessageKey) -> Option<&StoredMessage> {
         let message = self.by_key.get(key)?;
         matches!(
-            message.visibility,
+            message.visibility(),
             Visibility::Visible | Visibility::VisibleAtTheBack(_)
         )
         .then_some(message)
@@ -443,17 +447,6 @@ impl Messages {
 /// The group of a message in a FIFO queue. Clients must name one; messages without a group share the empty name.
 fn group_of(group: Option<Arc<str>>) -> Arc<str> {
     group.unwrap_or_default()
-}
-
-#[cfg(test)]
-impl Messages {
-    /// The approximate memory of the index, while no message is delayed or in flight and there are no message groups.
-    fn size_bytes(&self) -> usize {
-        let Order::Standard(order) = &self.order else {
-            unreachable!("only standard queues are measured");
-        };
-        self.by_key.size_bytes() + self.aging.size_bytes() + order.size_bytes()
-    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub mod contract;
 pub mod endpoint;
 pub(crate) mod fan_out;
 mod fifo_topic;
+mod memory;
 pub mod omission;
 mod publish;
 pub(crate) mod published;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::collections::memory::arc_bytes;
 use crate::ids::{MessageId, MoveTaskId, QueueId, QueueKey, TopicKey};
 use crate::message::ContentLocation;
 use crate::messages::Removed;
@@ -96,6 +97,11 @@ impl Item {
             Kind::Copy(_) => None,
         };
         group.unwrap_or_default()
+    }
+
+    /// The approximate memory. Names take about twice their encoded size when they are not shared, as after a restart.
+    pub(super) fn memory_bytes(&self) -> usize {
+        arc_bytes(size_of::<Item>()) + 2 * self.encoded_bytes()
     }
 
     /// An upper estimate of the encoded size, without the content.

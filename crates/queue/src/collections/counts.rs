@@ -34,6 +34,23 @@ impl<K: Ord + Clone + Hash> Counts<K> {
         self.0.get(key).copied().unwrap_or(0)
     }
 
+    /// The stored key that is equal to this one.
+    pub(crate) fn key<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&K>
+    where
+        K: Borrow<Q>,
+    {
+        Some(self.0.get_key_value(key)?.0)
+    }
+
+    /// The number of different keys.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.0.memory_bytes()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

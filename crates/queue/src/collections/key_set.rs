@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::memory::{MemoryCounter, allocation_bytes, arc_bytes, tree_bytes};
+use super::paged_map::unshared;
 use crate::ids::MessageKey;
 
 /// Keys that share a word, or a page of messages: they differ only in the lowest bits.
@@ -18,8 +20,8 @@ const WORDS_ON_A_PAGE: u64 = 64;
 pub(crate) enum KeySet {
     /// At most one key, without a page: most message groups have no more.
     One(Option<MessageKey>),
-    /// At least two keys.
-    Paged(PagedKeys),
+    /// At least two keys. Boxed, because each message group has sets of its own.
+    Paged(Box<PagedKeys>),
 }
 
 /// Neither empty words nor empty pages are stored.
@@ -27,6 +29,8 @@ pub(crate) enum KeySet {
 pub(crate) struct PagedKeys {
     pages: BTreeMap<u64, Arc<Page>>,
     len: u64,
+    /// The capacity of all pages.
+    memory: MemoryCounter,
 }
 
 impl Default for KeySet {
@@ -79,6 +83,18 @@ impl KeySet {
         *self == KeySet::One(None)
     }
 
+    /// The approximate memory of its pages.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let KeySet::Paged(keys) = self else {
+            return 0;
+        };
+        let pages = keys.pages.len();
+        allocation_bytes(size_of::<PagedKeys>())
+            + tree_bytes::<(u64, usize)>(pages)
+            + pages * arc_bytes(size_of::<Page>())
+            + keys.memory.bytes()
+    }
+
     /// Whether the key was not in the set.
     pub(crate) fn insert(&mut self, key: MessageKey) -> bool {
         match self {
@@ -91,7 +107,7 @@ impl KeySet {
                 let mut keys = PagedKeys::default();
                 keys.insert(*other);
                 keys.insert(key);
-                *self = KeySet::Paged(keys);
+                *self = KeySet::Paged(Box::new(keys));
                 true
             }
             KeySet::Paged(keys) => keys.insert(key),
@@ -136,7 +152,7 @@ impl KeySet {
 impl PagedKeys {
     fn insert(&mut self, key: MessageKey) -> bool {
         let (number, slot, bit) = split(key);
-        let page = Arc::make_mut(self.pages.entry(number).or_default());
+        let page = unshared(self.pages.entry(number).or_default());
         let is_new = match find(page, slot) {
             Ok(at) => {
                 let (_, bits) = &mut page[at];
@@ -145,7 +161,9 @@ impl PagedKeys {
                 is_new
             }
             Err(at) => {
+                let capacity = page.capacity();
                 page.insert(at, (slot, bit));
+                self.memory.resize::<(u8, u64)>(capacity, page.capacity());
                 true
             }
         };
@@ -161,12 +179,13 @@ impl PagedKeys {
         let Some(at) = find(page, slot).ok().filter(|at| page[*at].1 & bit != 0) else {
             return false;
         };
-        let page = Arc::make_mut(page);
+        let page = unshared(page);
         page[at].1 &= !bit;
         if page[at].1 == 0 {
             page.remove(at);
         }
         if page.is_empty() {
+            self.memory.resize::<(u8, u64)>(page.capacity(), 0);
             self.pages.remove(&number);
         }
         self.len -= 1;
@@ -181,28 +200,6 @@ impl PagedKeys {
     fn iter(&self) -> impl Iterator<Item = MessageKey> {
         let pages = self.pages.iter();
         pages.flat_map(|(number, page)| keys_on(*number, page))
-    }
-}
-
-/// An upper bound for the memory of a map of 8-byte pairs, without inner nodes: a node holds 11 pairs and is at least
-/// half full.
-#[cfg(test)]
-pub(crate) fn map_bytes(len: usize) -> usize {
-    len.div_ceil(5) * (11 * 16 + 16 + 16)
-}
-
-#[cfg(test)]
-impl KeySet {
-    /// The approximate memory of its pages.
-    pub(crate) fn size_bytes(&self) -> usize {
-        let KeySet::Paged(keys) = self else {
-            return 0;
-        };
-        let pages = keys.pages.values().map(|page| {
-            // An allocation has an overhead of about 16 bytes, and an `Arc` has two counters.
-            page.capacity() * size_of::<(u8, u64)>() + 16 + size_of::<Page>() + 16 + 16
-        });
-        pages.sum::<usize>() + map_bytes(keys.pages.len())
     }
 }
 

@@ -7,6 +7,8 @@ use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use super::memory::{MemoryCounter, arc_bytes, tree_bytes};
+
 /// A page with as many entries is split before the next insertion.
 const MAX_PAGE_ENTRIES: usize = 64;
 
@@ -16,6 +18,8 @@ pub(crate) struct PagedMap<K, V> {
     /// By start key: no key on a page is less than its start, and all keys on earlier pages are. No page is empty.
     pages: PagesByStart<K, V>,
     len: usize,
+    /// The capacity of all pages.
+    memory: MemoryCounter,
 }
 
 type PagesByStart<K, V> = BTreeMap<K, Arc<Page<K, V>>>;
@@ -27,6 +31,7 @@ impl<K, V> Default for PagedMap<K, V> {
         PagedMap {
             pages: BTreeMap::new(),
             len: 0,
+            memory: MemoryCounter::default(),
         }
     }
 }
@@ -35,39 +40,73 @@ fn find<K: Borrow<Q>, V, Q: Ord + ?Sized>(page: &Page<K, V>, key: &Q) -> Result<
     page.binary_search_by(|(other, _)| other.borrow().cmp(key))
 }
 
-/// The page to which a key belongs, with room for one more entry. It is empty if it is the first page.
+/// A page that is not shared. A copy has the same capacity, so that the memory of a map does not depend on its clones.
+pub(super) fn unshared<K: Clone, V: Clone>(page: &mut Arc<Page<K, V>>) -> &mut Page<K, V> {
+    if Arc::strong_count(page) > 1 {
+        let mut copy = Vec::with_capacity(page.capacity());
+        copy.extend_from_slice(page);
+        *page = Arc::new(copy);
+    }
+    Arc::make_mut(page)
+}
+
+fn insert_at<K, V>(page: &mut Page<K, V>, at: usize, entry: (K, V), memory: &mut MemoryCounter) {
+    let len = page.len();
+    if len == page.capacity() {
+        // Doubling would leave a third of the pages' memory unused if keys are random.
+        page.reserve_exact(len.clamp(4, 16).min(MAX_PAGE_ENTRIES - len));
+        memory.resize::<(K, V)>(len, page.capacity());
+    }
+    page.insert(at, entry);
+}
+
+/// The page to which a key belongs, with room for one more entry. It is empty if it is new.
 fn page_for<'p, K: Ord + Clone, V: Clone>(
     pages: &'p mut PagesByStart<K, V>,
     key: &K,
+    memory: &mut MemoryCounter,
 ) -> &'p mut Page<K, V> {
     // Most keys are times or numbers that only grow, so they need no search.
     let last = pages.last_key_value();
     if last.is_some_and(|(start, page)| start <= key && page.len() < MAX_PAGE_ENTRIES) {
-        return Arc::make_mut(pages.last_entry().expect("it was just seen").into_mut());
+        return unshared(pages.last_entry().expect("it was just seen").into_mut());
+    }
+    let greatest = last.and_then(|(_, page)| page.last());
+    if greatest.is_some_and(|(greatest, _)| greatest < key) {
+        // The last page stays full.
+        let page = Vec::with_capacity(MAX_PAGE_ENTRIES);
+        memory.resize::<(K, V)>(0, page.capacity());
+        return unshared(pages.entry(key.clone()).or_insert(Arc::new(page)));
     }
     match pages.range(..=key).next_back() {
         Some((_, page)) if page.len() < MAX_PAGE_ENTRIES => {}
-        Some((start, _)) => cut(pages, &start.clone()),
+        Some((start, _)) => cut(pages, &start.clone(), memory),
         None => {
             // The key is less than all others: the first page now starts with it.
             let first = pages.pop_first();
             let first = first.map(|(_, page)| page).unwrap_or_default();
             pages.insert(key.clone(), first);
-            return page_for(pages, key);
+            return page_for(pages, key, memory);
         }
     }
     let page = pages.range_mut(..=key).next_back();
     let (_, page) = page.expect("a page begins there or before");
-    Arc::make_mut(page)
+    unshared(page)
 }
 
 /// Splits a page in two.
-fn cut<K: Ord + Clone, V: Clone>(pages: &mut PagesByStart<K, V>, start: &K) {
+fn cut<K: Ord + Clone, V: Clone>(
+    pages: &mut PagesByStart<K, V>,
+    start: &K,
+    memory: &mut MemoryCounter,
+) {
     let page = pages.get_mut(start).expect("a page begins there");
-    let page = Arc::make_mut(page);
+    let page = unshared(page);
+    let capacity = page.capacity();
     let upper = page.split_off(page.len() / 2);
-    // If keys only grow, nothing is added to this half any more.
     page.shrink_to_fit();
+    memory.resize::<(K, V)>(capacity, page.capacity());
+    memory.resize::<(K, V)>(0, upper.capacity());
     pages.insert(upper[0].0.clone(), Arc::new(upper));
 }
 
@@ -78,6 +117,14 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.len == 0
+    }
+
+    /// The approximate memory, without allocations that keys and values own.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let pages = self.pages.len();
+        self.memory.bytes()
+            + pages * arc_bytes(size_of::<Page<K, V>>())
+            + tree_bytes::<(K, usize)>(pages)
     }
 
     pub(crate) fn first(&self) -> Option<(&K, &V)> {
@@ -118,17 +165,17 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         let to_here = self.up_to(key);
         let (_, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
         let at = find(page, key).ok()?;
-        let (_, value) = Arc::make_mut(page).get_mut(at)?;
+        let (_, value) = unshared(page).get_mut(at)?;
         Some(value)
     }
 
     /// Returns the previous value of the key.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let page = page_for(&mut self.pages, &key);
+        let page = page_for(&mut self.pages, &key, &mut self.memory);
         match find(page, &key) {
             Ok(at) => Some(std::mem::replace(&mut page[at].1, value)),
             Err(at) => {
-                page.insert(at, (key, value));
+                insert_at(page, at, (key, value), &mut self.memory);
                 self.len += 1;
                 None
             }
@@ -140,9 +187,9 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         V: Default,
     {
-        let page = page_for(&mut self.pages, key);
+        let page = page_for(&mut self.pages, key, &mut self.memory);
         let at = find(page, key).unwrap_or_else(|at| {
-            page.insert(at, (key.clone(), V::default()));
+            insert_at(page, at, (key.clone(), V::default()), &mut self.memory);
             self.len += 1;
             at
         });
@@ -156,13 +203,16 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         let to_here = self.up_to(key);
         let (start, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
         let at = find(page, key).ok()?;
-        let page = Arc::make_mut(page);
+        let page = unshared(page);
+        let capacity = page.capacity();
         let (_, value) = page.remove(at);
         if page.is_empty() {
             let start = start.clone();
             self.pages.remove(start.borrow());
-        } else if page.len() < page.capacity() / 4 {
-            page.shrink_to(page.capacity() / 2);
+            self.memory.resize::<(K, V)>(capacity, 0);
+        } else if page.len() < capacity / 4 {
+            page.shrink_to(capacity / 2);
+            self.memory.resize::<(K, V)>(capacity, page.capacity());
         }
         self.len -= 1;
         Some(value)
@@ -171,6 +221,16 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let all = self.pages.values().flat_map(|page| page.iter());
         all.map(|(key, value)| (key, value))
+    }
+
+    /// The entries up to and including this key, in reverse order.
+    pub(crate) fn down_from(&self, last: K) -> impl Iterator<Item = &(K, V)> {
+        let pages = self.pages.range(..=&last).rev();
+        pages.flat_map(move |(_, page)| {
+            page[..page.partition_point(|(key, _)| *key <= last)]
+                .iter()
+                .rev()
+        })
     }
 
     /// The entries from this bound on, in order.
@@ -298,6 +358,13 @@ mod tests {
                 prop_assert_eq!(map.pages().sound, map.pages().all);
             }
             prop_assert!(map.iter().eq(&expected));
+            let down = map.down_from(from).map(|(key, value)| (key, value));
+            prop_assert!(down.eq(expected.range(..=from).rev()));
+            let mut memory = MemoryCounter::default();
+            for page in map.pages.values() {
+                memory.resize::<(u32, u8)>(0, page.capacity());
+            }
+            prop_assert_eq!(map.memory.bytes(), memory.bytes());
             for from in [Bound::Unbounded, Bound::Included(from), Bound::Excluded(from)] {
                 let rest = expected.range((from, Bound::Unbounded));
                 prop_assert!(map.range_from(from).eq(rest));
@@ -332,6 +399,6 @@ mod tests {
         map.remove(&0);
         *map.get_or_default(&50_000) = 1;
         let Pages { all, shared, .. } = snapshot.pages();
-        assert_eq!((all - shared, all), (3, 3_124));
+        assert_eq!((all - shared, all), (3, 1_563));
     }
 }

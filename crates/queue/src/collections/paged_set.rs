@@ -19,12 +19,21 @@ impl<T: Ord + Clone> PagedSet<T> {
         self.0.len()
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.0.memory_bytes()
+    }
+
     pub(crate) fn first(&self) -> Option<&T> {
         self.0.first().map(|(value, ())| value)
     }
 
     pub(crate) fn contains(&self, value: &T) -> bool {
         self.0.get(value).is_some()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn pages(&self) -> super::paged_map::Pages {
+        self.0.pages()
     }
 
     /// In order.
@@ -40,6 +49,11 @@ impl<T: Ord + Clone> PagedSet<T> {
     /// Whether the value was in the set.
     pub(crate) fn remove(&mut self, value: &T) -> bool {
         self.0.remove(value).is_some()
+    }
+
+    /// The values up to and including this one, in reverse order.
+    pub(crate) fn down_from(&self, last: T) -> impl Iterator<Item = &T> {
+        self.0.down_from(last).map(|(value, ())| value)
     }
 
     /// The values from this bound on, in order.

@@ -1,7 +1,7 @@
 //! ChangeMessageVisibility: hides a received message for longer, or makes it visible again.
 
 use super::delete::Lookup;
-use super::stored_message::Visibility;
+use super::visibility::Visibility;
 use super::{LONGEST_VISIBILITY, Messages, Order};
 use crate::cluster::rules::RulesVersion;
 use crate::command::CommandError;
@@ -29,7 +29,7 @@ impl Messages {
         {
             return Err(CommandError::MessageDoesNotExist);
         }
-        let Visibility::InFlight { until } = message.visibility else {
+        let Visibility::InFlight { until } = message.visibility() else {
             return Err(CommandError::MessageNotInflight);
         };
         let new_until = now + timeout;
@@ -49,7 +49,7 @@ impl Messages {
         self.in_flight.remove(&(until, key));
         self.in_flight.insert((new_until, key));
         if let Some(message) = self.by_key.get_mut(key) {
-            message.visibility = Visibility::InFlight { until: new_until };
+            message.set_visibility(Visibility::InFlight { until: new_until });
         }
     }
 }

@@ -115,7 +115,8 @@ impl State {
     ) -> Result<(), CommandError> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
         let messages = &mut self.touch(to, context)?.messages;
-        for letter in letters.into_iter().map(Removed::into_message) {
+        for letter in letters {
+            let letter = messages.adopt(letter);
             context.events.push(Event::Moved(Moved {
                 message: letter.id(),
                 now: letter.id(),

@@ -3,15 +3,20 @@
 //!
 //! A busy queue remembers millions of messages, so both maps are paged to make snapshots cheap.
 
+mod packed_key;
+
 use serde::{Deserialize, Serialize};
 
+use crate::collections::memory::MemoryCounter;
 use crate::collections::paged_map::PagedMap;
+use crate::collections::paged_set::PagedSet;
 use crate::ids::MessageId;
 use crate::message::{Content, NewMessage, SentMessage, SequenceNumber};
-use crate::messages::encrypted_body::sha256;
 use crate::queues::attributes::{DeduplicationScope, FifoAttributes};
 use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
+
+use packed_key::PackedKey;
 
 const WINDOW: Seconds = Seconds(300);
 
@@ -26,9 +31,9 @@ struct AcceptedKey {
 /// The keys of a message. It is stored under its own key, and found by either of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeduplicationKey {
-    own: AcceptedKey,
+    own: HashedKey,
     /// The key of the same body before rules 8, under which it may have been accepted in the last five minutes.
-    earlier: Option<AcceptedKey>,
+    earlier: Option<HashedKey>,
 }
 
 /// The deduplication id of a message, whatever the scope.
@@ -64,13 +69,11 @@ impl DeduplicationKey {
 
     /// The keys of a message in this group.
     pub(crate) fn of(fifo: FifoAttributes, group: Option<&str>, ids: DeduplicationIds) -> Self {
-        let key = |id| AcceptedKey {
-            group: match fifo.deduplication_scope {
-                DeduplicationScope::Queue => None,
-                DeduplicationScope::MessageGroup => group.map(str::to_owned),
-            },
-            id,
+        let group = match fifo.deduplication_scope {
+            DeduplicationScope::Queue => None,
+            DeduplicationScope::MessageGroup => group,
         };
+        let key = |id| HashedKey::new(group, id);
         DeduplicationKey {
             own: key(ids.own),
             earlier: ids.earlier.map(key),
@@ -78,23 +81,22 @@ impl DeduplicationKey {
     }
 }
 
-impl AcceptedKey {
-    /// A hash of fixed length, which differs for different keys.
-    fn digest(&self) -> KeyDigest {
-        let id = self.id.as_bytes();
-        // The scope of a queue can change, so keys with and without a group must not collide.
-        sha256(&match &self.group {
-            None => [&[0], id].concat(),
-            Some(group) => {
-                let length = (group.len() as u64).to_be_bytes();
-                [&[1], &length[..], group.as_bytes(), id].concat()
-            }
-        })
-    }
+/// A key with its digest, which a send needs several times.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct HashedKey {
+    digest: u64,
+    key: PackedKey,
 }
 
-/// SHA-256 of a key.
-type KeyDigest = [u8; 32];
+impl HashedKey {
+    fn new(group: Option<&str>, id: String) -> HashedKey {
+        let key = PackedKey::new(group, id);
+        HashedKey {
+            digest: key.digest(),
+            key,
+        }
+    }
+}
 
 /// The deduplication id of a message: set by the sender, or made from the body.
 pub(crate) fn id_of(fifo: FifoAttributes, content: &Content) -> Option<String> {
@@ -106,7 +108,7 @@ pub(crate) fn id_of(fifo: FifoAttributes, content: &Content) -> Option<String> {
     }
 }
 
-/// An accepted message.
+/// An accepted message in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Accepted {
     at: Millis,
@@ -115,13 +117,31 @@ pub(crate) struct Accepted {
 }
 
 impl Accepted {
+    /// An upper estimate of the encoded size.
+    pub(crate) fn size_bytes(&self) -> usize {
+        64 + self.key.id.len() + self.key.group.as_ref().map_or(0, String::len)
+    }
+}
+
+/// An accepted message in memory.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Entry {
+    at: Millis,
+    key: PackedKey,
+    /// As bytes, which need no alignment.
+    id: [u8; 16],
+}
+
+impl Entry {
     fn is_within_the_window(&self, now: Millis) -> bool {
         self.at + WINDOW > now
     }
 
-    /// An upper estimate of the encoded size.
-    pub(crate) fn size_bytes(&self) -> usize {
-        64 + self.key.id.len() + self.key.group.as_ref().map_or(0, String::len)
+    fn sent(&self, number: SequenceNumber) -> SentMessage {
+        SentMessage {
+            id: MessageId(u128::from_le_bytes(self.id)),
+            sequence_number: Some(number),
+        }
     }
 }
 
@@ -129,9 +149,11 @@ impl Accepted {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Deduplication {
     /// By sequence number, which is also the order of age.
-    accepted: PagedMap<SequenceNumber, Accepted>,
+    accepted: PagedMap<SequenceNumber, Entry>,
     /// Sequence numbers by the digests of keys.
-    numbers: PagedMap<KeyDigest, SequenceNumber>,
+    numbers: PagedSet<(u64, SequenceNumber)>,
+    /// The allocations of keys.
+    memory: MemoryCounter,
 }
 
 impl Deduplication {
@@ -142,16 +164,20 @@ impl Deduplication {
             && budget.take_step()
         {
             let (number, digest) = (*number, oldest.key.digest());
+            self.memory.subtract(oldest.key.memory_bytes());
             self.accepted.remove(&number);
-            // Unless a later message has the same key.
-            if self.numbers.get(&digest) == Some(&number) {
-                self.numbers.remove(&digest);
-            }
+            self.numbers.remove(&(digest, number));
         }
     }
 
-    pub(crate) fn len(&self) -> u64 {
-        self.accepted.len() as u64
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory.bytes() + self.accepted.memory_bytes() + self.numbers.memory_bytes()
+    }
+
+    /// Whether an id had expired at this time.
+    pub(crate) fn has_expired(&self, time: Millis) -> bool {
+        let oldest = self.accepted.first();
+        oldest.is_some_and(|(_, it)| !it.is_within_the_window(time))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -159,21 +185,29 @@ impl Deduplication {
     }
 
     /// The original reply, if a message with this key was accepted in the last five minutes.
-    pub(crate) fn find(&self, now: Millis, key: &DeduplicationKey) -> Option<&SentMessage> {
+    pub(crate) fn find(&self, now: Millis, key: &DeduplicationKey) -> Option<SentMessage> {
         let mut keys = std::iter::once(&key.own).chain(&key.earlier);
-        keys.find_map(|key| self.find_digest(now, &key.digest()))
+        keys.find_map(|key| self.find_key(now, key))
     }
 
     /// Whether a message with this key was accepted five minutes or more after `time`.
     pub(crate) fn is_used_again(&self, time: Millis, key: &DeduplicationKey) -> bool {
-        let number = self.numbers.get(&key.own.digest());
-        let latest = number.and_then(|number| self.accepted.get(number));
-        latest.is_some_and(|latest| latest.at >= time + WINDOW)
+        let latest = self.latest(&key.own);
+        latest.is_some_and(|(_, latest)| latest.at >= time + WINDOW)
     }
 
-    fn find_digest(&self, now: Millis, digest: &KeyDigest) -> Option<&SentMessage> {
-        let accepted = self.accepted.get(self.numbers.get(digest)?)?;
-        accepted.is_within_the_window(now).then_some(&accepted.sent)
+    fn find_key(&self, now: Millis, key: &HashedKey) -> Option<SentMessage> {
+        let (number, entry) = self.latest(key)?;
+        entry.is_within_the_window(now).then(|| entry.sent(number))
+    }
+
+    /// The latest message with this key.
+    fn latest(&self, key: &HashedKey) -> Option<(SequenceNumber, &Entry)> {
+        self.numbers
+            .down_from((key.digest, SequenceNumber(u64::MAX)))
+            .take_while(|(digest, _)| *digest == key.digest)
+            .filter_map(|(_, number)| Some((*number, self.accepted.get(number)?)))
+            .find(|(_, entry)| entry.key == key.key)
     }
 
     /// Remembers a new message and returns the reply to its sender. The caller has checked that it is not a
@@ -189,39 +223,45 @@ impl Deduplication {
             id,
             sequence_number: Some(number),
         };
-        let accepted = Accepted {
-            at: now,
-            key: key.own,
-            sent: sent.clone(),
-        };
-        let digest = accepted.key.digest();
-        let known = self.find_digest(now, &digest);
+        let known = self.find_key(now, &key.own);
         assert!(known.is_none(), "a duplicate was accepted");
-        let is_new = self.insert(number, digest, accepted);
+        let is_new = self.insert(now, key.own, id, number);
         assert!(is_new, "a sequence number is used once");
         sent
     }
 
     /// Returns whether the sequence number is new. A message with the same key can exist if it is older than five
     /// minutes and not dropped yet.
-    fn insert(&mut self, number: SequenceNumber, digest: KeyDigest, accepted: Accepted) -> bool {
-        let latest = self.numbers.get(&digest);
-        if latest.is_none_or(|latest| *latest < number) {
-            self.numbers.insert(digest, number);
-        }
-        self.accepted.insert(number, accepted).is_none()
+    fn insert(
+        &mut self,
+        at: Millis,
+        key: HashedKey,
+        id: MessageId,
+        number: SequenceNumber,
+    ) -> bool {
+        self.numbers.insert((key.digest, number));
+        let (key, id) = (key.key, id.0.to_le_bytes());
+        self.memory.add(key.memory_bytes());
+        self.accepted
+            .insert(number, Entry { at, key, id })
+            .is_none()
     }
 
     /// For snapshots, oldest first.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = Accepted> + Send {
-        self.accepted.into_iter().map(|(_, accepted)| accepted)
+        self.accepted.into_iter().map(|(number, entry)| Accepted {
+            at: entry.at,
+            sent: entry.sent(number),
+            key: entry.key.unpack(),
+        })
     }
 
     /// Restores a message. `None` if it exists already.
     pub(crate) fn restore(&mut self, accepted: Accepted) -> Option<()> {
-        let number = accepted.sent.sequence_number?;
-        let digest = accepted.key.digest();
-        self.insert(number, digest, accepted).then_some(())
+        let Accepted { at, key, sent } = accepted;
+        let key = HashedKey::new(key.group.as_deref(), key.id);
+        self.insert(at, key, sent.id, sent.sequence_number?)
+            .then_some(())
     }
 }
 
@@ -234,10 +274,7 @@ mod tests {
     use crate::collections::paged_map::Pages;
 
     fn key(name: u16) -> DeduplicationKey {
-        let own = AcceptedKey {
-            group: None,
-            id: name.to_string(),
-        };
+        let own = HashedKey::new(None, name.to_string());
         DeduplicationKey { own, earlier: None }
     }
 
@@ -302,7 +339,7 @@ mod tests {
     #[test]
     fn clones_of_deduplication_ids_share_all_unchanged_pages() {
         let mut memory = Deduplication::default();
-        for name in 0..6400 {
+        for name in 1..6400 {
             memory.remember(
                 Millis(0),
                 key(name),
@@ -320,13 +357,23 @@ mod tests {
     }
 
     #[test]
-    fn deduplication_digest_distinguishes_group_from_id() {
-        let key = |group: Option<&str>, id: &str| AcceptedKey {
-            group: group.map(str::to_owned),
-            id: id.to_owned(),
-        };
-        let digest = key(Some("a"), "bc").digest();
-        assert_ne!(digest, key(Some("ab"), "c").digest());
-        assert_ne!(digest, key(None, "\0\0\0\0\0\0\0\u{1}abc").digest());
+    fn keys_with_the_same_digest_are_not_duplicates() {
+        let keys = [(Some("a"), "bc"), (Some("ab"), "c"), (None, "abc")].map(|(group, id)| {
+            let own = HashedKey::new(group, id.to_owned());
+            DeduplicationKey { own, earlier: None }
+        });
+        let mut memory = Deduplication::default();
+        let mut sent = Vec::new();
+        for (number, key) in (0..).map(SequenceNumber).zip(&keys) {
+            assert_eq!(key.own.digest, keys[0].own.digest);
+            assert_eq!(memory.find(Millis(0), key), None);
+            sent.push(Some(memory.remember(
+                Millis(0),
+                key.clone(),
+                MessageId(0),
+                number,
+            )));
+        }
+        assert_eq!(sent, keys.map(|key| memory.find(Millis(0), &key)));
     }
 }

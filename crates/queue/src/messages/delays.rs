@@ -7,9 +7,10 @@
 use std::sync::Arc;
 use zonemq_bug_injection::{Bug, is_injected};
 
-use super::stored_message::Visibility;
+use super::visibility::Visibility;
 use super::{Messages, Order, group_of};
 use crate::cluster::rules::RulesVersion;
+use crate::collections::memory::arc_bytes;
 use crate::ids::MessageKey;
 use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
@@ -49,12 +50,25 @@ impl Messages {
     pub(super) fn count_delayed(&mut self, group: Option<&Arc<str>>, change: i64) {
         if let Order::Fifo { order, .. } = &mut self.order {
             order.count_delayed(group_of(group.cloned()), change);
+        } else if let Some(name) = group {
+            if change > 0 {
+                self.delayed_names.add(arc_bytes(name.len()));
+            } else {
+                self.delayed_names.subtract(arc_bytes(name.len()));
+            }
         }
     }
 
     fn end_delay(&mut self, key: MessageKey, rules: RulesVersion) {
         let group = self.by_key.get(key).and_then(|it| it.group().cloned());
         self.count_delayed(group.as_ref(), -1);
+        // The group may have had no other messages when this one was sent.
+        if matches!(self.order, Order::Standard(_))
+            && let Some(shared) = group.and_then(|group| self.name_of(&group))
+            && let Some(message) = self.by_key.get_mut(key)
+        {
+            message.set_group(shared);
+        }
         self.show(key, rules);
     }
 
@@ -74,7 +88,7 @@ impl Messages {
                 self.delayed.remove(&(until, key));
                 self.waiting.insert(key);
                 if let Some(message) = self.by_key.get_mut(key) {
-                    message.visibility = Visibility::DelayedByQueue;
+                    message.set_visibility(Visibility::DelayedByQueue);
                 }
             }
         }

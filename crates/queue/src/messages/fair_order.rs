@@ -11,6 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::key_set::KeySet;
+use crate::collections::memory::{MemoryCounter, arc_bytes};
 use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageKey;
 use crate::time::{Millis, Seconds};
@@ -79,6 +80,14 @@ impl Group {
         }
     }
 
+    /// A group without messages takes no memory, because it is removed.
+    fn memory_bytes(&self, name: &str) -> usize {
+        if self.in_flight == 0 && self.visible.is_empty() && self.back.is_empty() {
+            return 0;
+        }
+        arc_bytes(name.len()) + self.visible.memory_bytes() + self.back.memory_bytes()
+    }
+
     fn turn(&self) -> Turn {
         match (self.first(), self.noisy_until) {
             (None, _) => Turn::Never,
@@ -119,6 +128,8 @@ pub(crate) struct FairOrder {
     groups: PagedMap<Arc<str>, Group>,
     visible: u64,
     in_flight: u64,
+    /// The allocations of `groups`.
+    memory: MemoryCounter,
 }
 
 impl FairOrder {
@@ -142,6 +153,13 @@ impl FairOrder {
 
     pub(crate) fn visible(&self) -> u64 {
         self.visible
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory.bytes()
+            + self.alone.memory_bytes()
+            + self.quiet.memory_bytes()
+            + self.groups.memory_bytes()
     }
 
     /// The number of noisy groups.
@@ -247,7 +265,9 @@ impl FairOrder {
     fn edit(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Group)) {
         let group = self.groups.get_or_default(name);
         let before = group.turn();
+        let bytes = group.memory_bytes(name);
         change(group);
+        self.memory.replace(bytes, group.memory_bytes(name));
         let after = group.turn();
         if after == Turn::Never
             && let Some(until) = group.noisy_until.take()
@@ -332,6 +352,7 @@ impl FairOrder {
     pub(crate) fn finish_restoring(&mut self) -> Option<()> {
         let groups = self.groups.clone();
         for (name, group) in groups.iter() {
+            self.memory.add(group.memory_bytes(name));
             if let Some(until) = group.noisy_until {
                 self.noisy_until.insert((until, Arc::clone(name)));
             }
@@ -342,13 +363,6 @@ impl FairOrder {
             }
         }
         Some(())
-    }
-}
-
-#[cfg(test)]
-impl FairOrder {
-    pub(crate) fn size_bytes(&self) -> usize {
-        self.alone.size_bytes()
     }
 }
 

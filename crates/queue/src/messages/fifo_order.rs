@@ -14,6 +14,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::collections::counts::Counts;
 use crate::collections::key_set::KeySet;
+use crate::collections::memory::{MemoryCounter, arc_bytes};
 use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageKey;
 use crate::messages::fair_order::Position;
@@ -28,6 +29,14 @@ struct Line {
 impl Line {
     fn is_empty(&self) -> bool {
         self.visible.is_empty() && self.in_flight.is_empty()
+    }
+
+    /// An empty line takes no memory, because it is removed.
+    fn memory_bytes(&self, name: &str) -> usize {
+        if self.is_empty() {
+            return 0;
+        }
+        arc_bytes(name.len()) + self.visible.memory_bytes() + self.in_flight.memory_bytes()
     }
 
     /// The visible messages before the first message in flight.
@@ -50,11 +59,21 @@ pub(crate) struct FifoOrder {
     /// The number of delayed messages of each group.
     delayed: Counts<Arc<str>>,
     visible: u64,
+    /// The allocations of `lines`, and the names in `delayed`.
+    memory: MemoryCounter,
 }
 
 impl FifoOrder {
     pub(crate) fn visible(&self) -> u64 {
         self.visible
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory.bytes()
+            + self.lines.memory_bytes()
+            + self.unlocked.memory_bytes()
+            + self.returned.memory_bytes()
+            + self.delayed.memory_bytes()
     }
 
     pub(crate) fn can_receive(&self) -> bool {
@@ -70,8 +89,8 @@ impl FifoOrder {
 
     /// The shared name of a group with messages in this queue.
     pub(crate) fn name_of(&self, group: &str) -> Option<Arc<str>> {
-        let (name, _) = self.lines.get_key_value(group)?;
-        Some(Arc::clone(name))
+        let name = self.lines.get_key_value(group).map(|(name, _)| name);
+        name.or_else(|| self.delayed.key(group)).cloned()
     }
 
     /// Whether the group has a message, in any state.
@@ -89,7 +108,10 @@ impl FifoOrder {
 
     /// A message of the group is delayed (1), or not any more (-1).
     pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
+        let (name, groups) = (arc_bytes(group.len()), self.delayed.len());
         self.delayed.change(Some(group), change);
+        self.memory
+            .replace(groups * name, self.delayed.len() * name);
     }
 
     /// Makes a message visible: it is new, its delay has ended, or its visibility timeout has. Returns whether this
@@ -138,7 +160,9 @@ impl FifoOrder {
     fn edit(&mut self, name: Arc<str>, change: impl FnOnce(&mut Line)) -> bool {
         let line = self.lines.get_or_default(&name);
         let before = line.open().next();
+        let bytes = line.memory_bytes(&name);
         change(line);
+        self.memory.replace(bytes, line.memory_bytes(&name));
         let after = line.open().next();
         if line.is_empty() {
             self.lines.remove(&name);

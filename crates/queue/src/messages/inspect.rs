@@ -1,6 +1,7 @@
 //! Read-only views of messages.
 
-use super::stored_message::{StoredMessage, Visibility};
+use super::stored_message::StoredMessage;
+use super::visibility::Visibility;
 use super::{Messages, Order};
 use crate::ids::{MessageId, MessageKey};
 use crate::message::SequenceNumber;
@@ -59,10 +60,10 @@ impl Messages {
             key,
             id: message.id(),
             content: message.content,
-            topic: message.notification().map(|it| it.topic.clone()),
+            topic: message.notification().map(|it| it.topic().clone()),
             sent_at: message.sent_at,
             receive_count: message.receive_count,
-            state: match message.visibility {
+            state: match message.visibility() {
                 Visibility::Visible | Visibility::VisibleAtTheBack(_) => MessageState::Visible,
                 Visibility::Delayed { until } => MessageState::DelayedUntil(until),
                 Visibility::DelayedByQueue => MessageState::DelayedUntil(message.sent_at + delay),

@@ -8,8 +8,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::notifications::StoredNotification;
 use super::stored_message::StoredMessage;
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
+use crate::collections::memory::{MemoryCounter, arc_bytes, tree_bytes};
 use crate::ids::MessageKey;
 use crate::message::ContentLocation;
 use crate::topics::subscription::Notification;
@@ -20,6 +22,8 @@ pub(crate) struct Pages {
     by_number: BTreeMap<PageNumber, Arc<Page>>,
     len: u64,
     content_bytes: u64,
+    /// The capacity of all pages, and the allocations of their messages.
+    memory: MemoryCounter,
 }
 
 /// The number of a page: message key divided by 64.
@@ -27,12 +31,24 @@ pub(crate) struct Pages {
 pub(crate) struct PageNumber(u64);
 
 /// The messages with 64 consecutive keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Page {
     /// A bit for each existing key.
     occupied: u64,
     /// In the order of their keys. Most are added at the back, and removed from the front.
     messages: VecDeque<StoredMessage>,
+}
+
+/// A copy has the same capacity, so that the memory of a queue does not depend on its clones.
+impl Clone for Page {
+    fn clone(&self) -> Page {
+        let mut messages = VecDeque::with_capacity(self.messages.capacity());
+        messages.extend(self.messages.iter().cloned());
+        Page {
+            occupied: self.occupied,
+            messages,
+        }
+    }
 }
 
 fn split(key: MessageKey) -> (PageNumber, u64) {
@@ -48,7 +64,7 @@ impl Page {
     /// The data of notifications on this page.
     pub(super) fn notifications(&self, number: PageNumber) -> Vec<(MessageKey, Arc<Notification>)> {
         let messages = keys_in(number.0, self.occupied).zip(&self.messages);
-        let found = messages.filter_map(|(key, it)| Some((key, Arc::clone(it.notification()?))));
+        let found = messages.filter_map(|(key, it)| Some((key, it.notification()?.unpacked())));
         found.collect()
     }
 
@@ -111,11 +127,25 @@ impl Pages {
         page.messages.get(page.find(bit)?)
     }
 
+    /// The caller must not add or remove optional fields, because their memory is counted.
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut StoredMessage> {
         let (number, bit) = split(key);
         let page = self.by_number.get_mut(&number)?;
         let at = page.find(bit)?;
         Arc::make_mut(page).messages.get_mut(at)
+    }
+
+    pub(super) fn set_notification(
+        &mut self,
+        key: MessageKey,
+        notification: StoredNotification,
+    ) -> Option<()> {
+        let message = self.get_mut(key)?;
+        let before = message.memory_bytes();
+        message.set_notification(notification);
+        let after = message.memory_bytes();
+        self.memory.replace(before, after);
+        Some(())
     }
 
     /// Inserts a message with a new key.
@@ -124,7 +154,11 @@ impl Pages {
         let page = self.by_number.entry(number).or_default();
         assert_eq!(page.occupied & bit, 0, "a key is used once");
         self.content_bytes += u64::from(message.content.length);
+        self.memory.add(message.memory_bytes());
+        let capacity = page.messages.capacity();
         Arc::make_mut(page).insert(bit, message);
+        self.memory
+            .resize::<StoredMessage>(capacity, page.messages.capacity());
         self.len += 1;
     }
 
@@ -133,9 +167,15 @@ impl Pages {
         let page = self.by_number.get_mut(&number)?;
         page.find(bit)?;
         let page = Arc::make_mut(page);
+        let capacity = page.messages.capacity();
         let message = page.remove(bit)?;
+        self.memory.subtract(message.memory_bytes());
         if page.messages.is_empty() {
+            self.memory.resize::<StoredMessage>(capacity, 0);
             self.by_number.remove(&number);
+        } else {
+            self.memory
+                .resize::<StoredMessage>(capacity, page.messages.capacity());
         }
         self.len -= 1;
         self.content_bytes -= u64::from(message.content.length);
@@ -183,6 +223,10 @@ impl Pages {
             .content_locations()
             .map(|location| u64::from(location.length));
         self.content_bytes += lengths.sum::<u64>();
+        let allocations = page.messages.iter().map(StoredMessage::memory_bytes);
+        self.memory.add(allocations.sum());
+        self.memory
+            .resize::<StoredMessage>(0, page.messages.capacity());
         self.by_number.insert(number, page);
         Some(keys)
     }
@@ -194,15 +238,12 @@ impl Pages {
         pages.filter(|page| Arc::strong_count(page) > 1).count()
     }
 
-    /// The approximate memory of the pages, without boxed data of messages.
-    #[cfg(test)]
-    pub(crate) fn size_bytes(&self) -> usize {
-        let pages = self.by_number.values().map(|page| {
-            // An allocation has an overhead of about 16 bytes, and an `Arc` has two counters.
-            let messages = page.messages.capacity() * size_of::<StoredMessage>() + 16;
-            messages + size_of::<Page>() + 2 * size_of::<usize>() + 16
-        });
-        pages.sum::<usize>() + crate::collections::key_set::map_bytes(self.by_number.len())
+    /// The approximate memory of the messages, without the names that they share.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let pages = self.by_number.len();
+        self.memory.bytes()
+            + pages * arc_bytes(size_of::<Page>())
+            + tree_bytes::<(PageNumber, usize)>(pages)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
-use super::stored_message::Visibility;
+use super::visibility::Visibility;
 use super::{Messages, Order, Removed, group_of};
 use crate::ids::{MessageKey, QueueId};
 use crate::message::{ContentLocation, ReceivedMessage, SequenceNumber};
@@ -114,7 +114,7 @@ impl Messages {
         };
         receipts.has_notifications |= message.notification().is_some();
         let group = message.group().cloned();
-        match (&mut self.order, message.visibility) {
+        match (&mut self.order, message.visibility()) {
             (Order::Standard(order), Visibility::Visible) => {
                 order.hide(Position::of(key), key, group.as_ref());
                 order.received(group.as_ref());
@@ -135,7 +135,7 @@ impl Messages {
             message.receive_count = message.receive_count.saturating_add(1);
         }
         message.last_received_at = now;
-        message.visibility = Visibility::InFlight { until };
+        message.set_visibility(Visibility::InFlight { until });
         self.in_flight.insert((until, key));
         receipts.received.push(self.delivery(queue, key));
     }
@@ -178,7 +178,7 @@ impl Messages {
         let is_as_it_was = |given: &ReceivedBefore| {
             self.by_key.get(given.message).is_some_and(|message| {
                 message.receive_count == given.receive_count
-                    && message.visibility
+                    && message.visibility()
                         == Visibility::InFlight {
                             until: given.hidden_until,
                         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::collections::memory::{MemoryCounter, allocation_bytes, tree_bytes};
 use crate::ids::MessageKey;
 use crate::time::{Millis, Seconds};
 
@@ -25,6 +26,11 @@ pub(crate) struct ReceiveAttempt {
 }
 
 impl ReceiveAttempt {
+    /// The memory of its allocations, with the id in both indexes.
+    fn memory_bytes(&self, id: &str) -> usize {
+        2 * allocation_bytes(id.len()) + allocation_bytes(size_of_val(self.given.as_slice()))
+    }
+
     /// An upper estimate of the encoded size.
     pub(crate) fn size_bytes(&self) -> usize {
         16 + self.given.len() * 32
@@ -36,6 +42,7 @@ impl ReceiveAttempt {
 pub(crate) struct ReceiveAttempts {
     by_id: BTreeMap<String, ReceiveAttempt>,
     by_age: BTreeSet<(Millis, String)>,
+    memory: MemoryCounter,
 }
 
 impl ReceiveAttempts {
@@ -44,10 +51,26 @@ impl ReceiveAttempts {
         while let Some((at, _)) = self.by_age.first()
             && *at + WINDOW <= now
         {
-            if let Some((_, id)) = self.by_age.pop_first() {
-                self.by_id.remove(&id);
+            if let Some((_, id)) = self.by_age.pop_first()
+                && let Some(attempt) = self.by_id.remove(&id)
+            {
+                self.memory.subtract(attempt.memory_bytes(&id));
             }
         }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let len = self.by_id.len();
+        self.memory.bytes()
+            + tree_bytes::<(String, ReceiveAttempt)>(len)
+            + tree_bytes::<(Millis, String)>(len)
+    }
+
+    /// Whether an attempt had expired at this time.
+    pub(crate) fn has_expired(&self, time: Millis) -> bool {
+        self.by_age
+            .first()
+            .is_some_and(|(at, _)| *at + WINDOW <= time)
     }
 
     /// The messages that were returned for this id.
@@ -67,8 +90,10 @@ impl ReceiveAttempts {
 
     pub(crate) fn restore(&mut self, id: String, attempt: ReceiveAttempt) {
         let at = attempt.at;
+        self.memory.add(attempt.memory_bytes(&id));
         if let Some(before) = self.by_id.insert(id.clone(), attempt) {
             self.by_age.remove(&(before.at, id.clone()));
+            self.memory.subtract(before.memory_bytes(&id));
         }
         self.by_age.insert((at, id));
     }

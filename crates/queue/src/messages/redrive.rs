@@ -257,11 +257,11 @@ impl State {
         identity: Identity,
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
-        let (now, message) = (self.clock.now(), message.into_message());
+        let (now, id) = (self.clock.now(), message.id());
         let messages = &mut self.touch(to, context)?.messages;
-        messages.send_moved(now, identity, &message);
+        messages.send_moved(now, identity, message);
         context.events.push(Event::Moved(Moved {
-            message: message.id(),
+            message: id,
             now: identity.id,
             from: Arc::clone(from),
             to: Arc::clone(to),

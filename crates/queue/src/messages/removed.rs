@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::delays::Delay;
+use super::notifications::StoredNotification;
 use super::stored_message::DeadLetterHistory;
 use super::{Messages, StoredMessage};
 use crate::ids::{MessageId, MessageKey};
@@ -46,15 +47,6 @@ impl Removed {
         self
     }
 
-    /// The message for the next queue.
-    pub(super) fn into_message(self) -> StoredMessage {
-        let mut message = self.message;
-        if let Some(notification) = self.notification {
-            message.set_notification(notification);
-        }
-        message
-    }
-
     /// An upper estimate of the encoded size.
     pub(crate) fn encoded_bytes(&self) -> usize {
         let notification = self.notification.as_deref();
@@ -78,18 +70,30 @@ impl Messages {
         message.sent_at = history.map_or(retention_start, |history| history.sent_at);
         Some(Removed {
             key,
-            notification: message.take_notification(),
+            notification: message.take_notification().map(|it| it.unpacked()),
             message,
             retention_start,
             history,
         })
     }
 
+    /// The message in the form in which this queue stores it.
+    pub(super) fn adopt(&mut self, removed: Removed) -> StoredMessage {
+        let mut message = removed.message;
+        if let Some(notification) = removed.notification {
+            let stored = StoredNotification::new(&notification, &mut self.origins, |it| {
+                Arc::new(it.clone())
+            });
+            message.set_notification(stored);
+        }
+        message
+    }
+
     /// Makes a message visible again under its old key, and so before the later messages of its group.
     pub(crate) fn put_back(&mut self, now: Millis, removed: Removed) {
         let (key, history, retention_start) =
             (removed.key, removed.history, removed.retention_start);
-        let mut message = removed.into_message();
+        let mut message = self.adopt(removed);
         message.sent_at = retention_start;
         self.insert_as(key, now, Delay::None, message);
         if let Some(history) = history {

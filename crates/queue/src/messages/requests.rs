@@ -241,7 +241,7 @@ impl Partition {
             .ok_or(CommandError::DeduplicationIdMissing)?;
         let key = DeduplicationKey::new(fifo, message, id);
         if let Some(original) = self.deduplication.find(now, &key) {
-            return Ok((original.clone(), None));
+            return Ok((original, None));
         }
         // Messages of a group must stay in order, so only the queue has a delay.
         let delay = self.attributes.delay;

@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::notifications::StoredNotification;
 use super::pages::{Page, PageNumber};
-use super::stored_message::{DeadLetterHistory, Visibility};
+use super::stored_message::DeadLetterHistory;
+use super::visibility::Visibility;
 use super::{Messages, Order, group_of};
+use crate::collections::interner::Interner;
 use crate::ids::{MessageKey, QueueKey};
 use crate::messages::fair_order::{GroupMemory, Position};
 use crate::messages::receive_attempts::ReceiveAttempt;
-use crate::topics::subscription::Notification;
+use crate::topics::subscription::{Heading, Notification};
 
 /// A part of a snapshot, much smaller than a chunk. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -74,7 +77,12 @@ impl Messages {
     }
 
     /// Restores the next part. `None` if it is inconsistent.
-    pub(crate) fn restore(&mut self, key: &QueueKey, part: MessagesPart) -> Option<()> {
+    pub(crate) fn restore(
+        &mut self,
+        key: &QueueKey,
+        part: MessagesPart,
+        headings: &mut Interner<Heading>,
+    ) -> Option<()> {
         match (part, &mut self.order) {
             (
                 MessagesPart::Numbers {
@@ -101,7 +109,10 @@ impl Messages {
                 }
             }
             (MessagesPart::Notification(key, notification), _) => {
-                self.by_key.get_mut(key)?.set_notification(notification);
+                let stored = StoredNotification::new(&notification, &mut self.origins, |it| {
+                    headings.intern(it)
+                });
+                self.by_key.set_notification(key, stored)?;
             }
             (MessagesPart::DeadLetterHistory(key, brought), _) => {
                 self.by_key.get(key)?;
@@ -119,16 +130,16 @@ impl Messages {
             return None;
         }
         let mut message = self.by_key.get(key)?.clone();
-        self.share_group(&mut message);
+        self.share_names(&mut message);
         self.age(key, &message);
         let group = message.group();
-        match message.visibility {
+        match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {}
             Visibility::Delayed { until } => drop(self.delayed.insert((until, key))),
             Visibility::DelayedByQueue => drop(self.waiting.insert(key)),
             Visibility::InFlight { until } => drop(self.in_flight.insert((until, key))),
         }
-        match (&mut self.order, message.visibility) {
+        match (&mut self.order, message.visibility()) {
             (Order::Standard(_), Visibility::DelayedByQueue) => return None,
             (_, Visibility::Delayed { .. } | Visibility::DelayedByQueue) => {
                 self.count_delayed(group, 1);
@@ -153,7 +164,7 @@ impl Messages {
                 order.receive(key, group_of(group.cloned()));
             }
         }
-        if message.group().is_some() {
+        if message.group().is_some() || message.dead_letter_source().is_some() {
             *self.by_key.get_mut(key)? = message;
         }
         Some(())

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
+use super::notifications::StoredNotification;
+use super::optional_fields::Optional;
+use super::visibility::{PackedVisibility, Visibility};
 use crate::ids::{MessageId, MessageKey, QueueId, QueueKey};
 use crate::message::{ContentLocation, ReceivedMessage, SequenceNumber};
-use crate::messages::fair_order::Position;
 use crate::messages::identity::{self, Identity};
 use crate::messages::receipt_handle::ReceiptHandle;
 use crate::time::Millis;
-use crate::topics::subscription::Notification;
 
 /// A message as stored in the state. There can be millions, so it is kept small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -20,44 +21,14 @@ pub(crate) struct StoredMessage {
     /// The secret from which the tokens of receipt handles are derived.
     pub(super) secret: u64,
     pub(crate) content: ContentLocation,
-    pub(super) visibility: Visibility,
+    visibility: PackedVisibility,
     /// The start of the retention period.
     pub(super) sent_at: Millis,
     /// This and the next field are only valid once the message was received.
     pub(super) first_received_at: Millis,
     pub(super) last_received_at: Millis,
     pub(super) receive_count: u32,
-    optional: Option<Box<OptionalFields>>,
-}
-
-/// Data that most messages of standard queues do not have.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct OptionalFields {
-    group: Option<Arc<str>>,
-    /// For a dead letter: the queue from which it was moved.
-    dead_letter_source: Option<Arc<QueueKey>>,
-    /// For a dead letter in a FIFO queue: the id that it had when it was moved there. Boxed, because it would double
-    /// the size of this struct.
-    dead_letter_id: Option<Box<MessageId>>,
-    /// For a notification of a topic. Stored separately in snapshots, since earlier ones did not have it.
-    #[serde(skip)]
-    notification: Option<Arc<Notification>>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) enum Visibility {
-    /// Visible in its original position.
-    Visible,
-    /// Visible behind the others: in a standard queue after several deliveries, in a FIFO queue after a delivery.
-    VisibleAtTheBack(Position),
-    Delayed {
-        until: Millis,
-    },
-    InFlight {
-        until: Millis,
-    },
-    /// Hidden by the current delay of its FIFO queue. Since rules 8.
-    DelayedByQueue,
+    optional: Optional,
 }
 
 impl StoredMessage {
@@ -68,22 +39,16 @@ impl StoredMessage {
         content: ContentLocation,
         group: Option<Arc<str>>,
     ) -> StoredMessage {
-        let optional = group.map(|group| {
-            Box::new(OptionalFields {
-                group: Some(group),
-                ..OptionalFields::default()
-            })
-        });
         StoredMessage {
             id: identity.id,
             secret: identity.secret,
             content,
-            visibility: Visibility::Visible,
+            visibility: PackedVisibility::Visible,
             sent_at: now,
             first_received_at: now,
             last_received_at: now,
             receive_count: 0,
-            optional,
+            optional: Optional::of_group(group),
         }
     }
 
@@ -91,10 +56,10 @@ impl StoredMessage {
     pub(super) fn moved(&self, now: Millis, identity: Identity) -> StoredMessage {
         let mut moved = StoredMessage::new(now, identity, self.content, self.group().cloned());
         if let Some(id) = self.dead_letter_id() {
-            moved.optional().dead_letter_id = Some(Box::new(id));
+            moved.optional.fields_mut().dead_letter_id = Some(Box::new(id));
         }
         if let Some(notification) = self.notification() {
-            moved.set_notification(Arc::clone(notification));
+            moved.set_notification(notification.clone());
         }
         moved
     }
@@ -104,45 +69,54 @@ impl StoredMessage {
     }
 
     pub(crate) fn group(&self) -> Option<&Arc<str>> {
-        self.optional.as_ref()?.group.as_ref()
+        self.optional.group()
     }
 
     pub(crate) fn dead_letter_source(&self) -> Option<&Arc<QueueKey>> {
-        self.optional.as_ref()?.dead_letter_source.as_ref()
+        self.optional.fields()?.dead_letter_source.as_ref()
     }
 
     fn dead_letter_id(&self) -> Option<MessageId> {
-        self.optional.as_ref()?.dead_letter_id.as_deref().copied()
+        self.optional.fields()?.dead_letter_id.as_deref().copied()
     }
 
-    pub(super) fn notification(&self) -> Option<&Arc<Notification>> {
-        self.optional.as_ref()?.notification.as_ref()
+    pub(super) fn notification(&self) -> Option<&StoredNotification> {
+        self.optional.notification()
     }
 
-    pub(super) fn set_notification(&mut self, notification: Arc<Notification>) {
-        self.optional().notification = Some(notification);
+    pub(super) fn set_notification(&mut self, notification: StoredNotification) {
+        self.optional.set_notification(notification);
     }
 
-    pub(super) fn take_notification(&mut self) -> Option<Arc<Notification>> {
-        self.optional.as_mut()?.notification.take()
+    pub(super) fn take_notification(&mut self) -> Option<StoredNotification> {
+        self.optional.take_notification()
     }
 
-    fn optional(&mut self) -> &mut OptionalFields {
-        self.optional.get_or_insert_default()
+    pub(super) fn visibility(&self) -> Visibility {
+        self.visibility.into()
+    }
+
+    pub(super) fn set_visibility(&mut self, visibility: Visibility) {
+        self.visibility = visibility.into();
+    }
+
+    /// The approximate memory of its own allocations.
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.optional.memory_bytes()
     }
 
     pub(super) fn set_group(&mut self, group: Arc<str>) {
-        self.optional().group = Some(group);
+        self.optional.set_group(group);
     }
 
     pub(super) fn set_dead_letter_source(&mut self, source: Arc<QueueKey>) {
-        self.optional().dead_letter_source = Some(source);
+        self.optional.fields_mut().dead_letter_source = Some(source);
     }
 
     /// Makes the message id the deduplication id as well.
     pub(super) fn deduplicate_by_id(&mut self) {
         let id = self.id;
-        self.optional().dead_letter_id = Some(Box::new(id));
+        self.optional.fields_mut().dead_letter_id = Some(Box::new(id));
     }
 
     /// An upper estimate of the encoded size.
@@ -159,7 +133,7 @@ impl StoredMessage {
     pub(super) fn is_delivery_in_flight(&self, handle: &ReceiptHandle) -> bool {
         let is_current =
             handle.receive_count == self.receive_count || is_injected(Bug::OldHandleWorks);
-        matches!(self.visibility, Visibility::InFlight { .. }) && is_current
+        matches!(self.visibility(), Visibility::InFlight { .. }) && is_current
     }
 
     /// The latest delivery of the message.

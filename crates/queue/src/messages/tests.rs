@@ -82,13 +82,13 @@ impl Backlog {
 }
 
 #[test]
-fn a_message_in_a_backlog_takes_at_most_110_bytes() {
+fn a_message_in_a_backlog_takes_at_most_120_bytes() {
     let count = 100_000;
     let backlog = Backlog::of(count);
-    let size_bytes = backlog.messages().size_bytes() as u64;
+    let size_bytes = backlog.messages().memory_bytes() as u64;
     assert_eq!(backlog.messages().counts().visible, count);
     assert!(
-        size_bytes <= 110 * count,
+        size_bytes <= 120 * count,
         "{} bytes a message",
         size_bytes / count
     );
@@ -119,7 +119,7 @@ fn a_drained_backlog_frees_its_memory() {
         }
     }
     assert_eq!(taken, 20_000);
-    assert_eq!(backlog.messages().size_bytes(), 0);
+    assert_eq!(backlog.messages().memory_bytes(), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }
 
@@ -132,6 +132,6 @@ fn a_purged_backlog_frees_its_memory() {
         cooldown: Cooldown::Off,
     });
     purged.expect("purged");
-    assert_eq!(backlog.messages().size_bytes(), 0);
+    assert_eq!(backlog.messages().memory_bytes(), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::collections::memory::tree_bytes;
 use crate::ids::QueueId;
 use crate::queues::attributes::{QueueAttributes, Tags};
 use crate::time::Millis;
@@ -23,10 +24,19 @@ pub(crate) struct CatalogEntry {
 impl CatalogEntry {
     /// An upper estimate of the encoded size.
     pub(crate) fn size_bytes(&self) -> usize {
+        2048 + self.text_bytes()
+    }
+
+    /// The approximate memory of the queue, with its name and its empty partition.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        1536 + self.text_bytes() + tree_bytes::<(String, String)>(self.tags.len())
+    }
+
+    fn text_bytes(&self) -> usize {
         let tags = self.tags.iter();
         let tags = tags.map(|(key, value)| 8 + key.len() + value.len());
         let policy = self.attributes.policy.as_ref().map_or(0, String::len);
-        2048 + policy + tags.sum::<usize>()
+        policy + tags.sum::<usize>()
     }
 
     /// The entry without the time of its last purge, which each partition has for itself.

@@ -73,13 +73,13 @@ impl State {
             return Err(CommandError::DeduplicationIdMissing);
         }
         let each = messages.iter().map(|message| {
-            let original = self.original_of(queue, message).cloned();
+            let original = self.original_of(queue, message);
             original.ok_or_else(|| CommandError::IsSpread(Box::new(spread)))
         });
         Ok(Outcome::Sent(each.collect()))
     }
 
-    fn original_of(&self, queue: &QueueKey, message: &NewMessage) -> Option<&SentMessage> {
+    fn original_of(&self, queue: &QueueKey, message: &NewMessage) -> Option<SentMessage> {
         let partition = self.partitions.find(queue).ok()?;
         let fifo = partition.attributes.fifo?;
         let id = deduplication::id_of(fifo, &message.content)?;

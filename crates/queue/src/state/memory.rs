@@ -1,33 +1,53 @@
 //! An estimate of the memory of the state, from counters. It takes time for each queue and topic, not for each message.
+//!
+//! Replicas can differ a little, because loading a snapshot leaves less spare capacity. So no command may depend on it.
 
 use super::State;
-use crate::ids::QueueKey;
+use crate::ids::{QueueKey, TopicKey};
+use crate::time::Millis;
 
-/// An empty queue, in the catalog and as a partition.
-const QUEUE_BYTES: u64 = 1_500;
-const MESSAGE_BYTES: u64 = 160;
-/// With a message group of its own.
-const FIFO_MESSAGE_BYTES: u64 = 280;
-const DEDUPLICATION_ID_BYTES: u64 = 100;
-const CHANNEL_ITEM_BYTES: u64 = 600;
+/// Expired ids wait this long for a command of a client, which drops them without a log entry of their own.
+const EXPIRED_ID_GRACE_MILLIS: u64 = 30_000;
 
 impl State {
     /// The approximate memory of the whole state.
     pub fn memory_bytes(&self) -> u64 {
-        let queues = self.memory_of_queues().map(|(_, it)| QUEUE_BYTES + it);
-        queues.sum::<u64>() + self.channels.len() * CHANNEL_ITEM_BYTES
+        let queues: usize = self.catalog.iter().map(|(_, it)| it.memory_bytes()).sum();
+        let others = self.topics.memory_bytes()
+            + self.channels.memory_bytes()
+            + self.sessions.memory_bytes();
+        let messages: u64 = self.memory_of_queues().map(|(_, bytes)| bytes).sum();
+        messages + (queues + others) as u64
     }
 
-    /// The approximate memory of the messages and deduplication ids of each queue, including the outboxes of HTTP
-    /// endpoints. It is 0 for a queue that has none.
+    /// The approximate memory of the messages, deduplication ids and receive attempts of each queue, including the
+    /// outboxes of HTTP endpoints. It is 0 for a queue that has none.
     pub fn memory_of_queues(&self) -> impl Iterator<Item = (&QueueKey, u64)> {
         self.partitions.iter().map(|(key, partition)| {
-            let each = match partition.attributes.fifo {
-                Some(_) => FIFO_MESSAGE_BYTES,
-                None => MESSAGE_BYTES,
-            };
-            let ids = partition.deduplication.len() * DEDUPLICATION_ID_BYTES;
-            (key, partition.messages.len() * each + ids)
+            let bytes = partition.messages.memory_bytes() + partition.deduplication.memory_bytes();
+            (key, bytes as u64)
         })
     }
+
+    /// Idle FIFO queues that keep expired ids of messages or receive attempts. GetQueueAttributes drops them.
+    pub fn queues_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &QueueKey> {
+        let time = self.start_of_grace(stamp);
+        self.partitions.iter().filter_map(move |(key, it)| {
+            (it.deduplication.has_expired(time) || it.messages.has_expired_attempts(time))
+                .then_some(key)
+        })
+    }
+
+    /// Idle FIFO topics that keep expired deduplication ids. A publish without messages drops them.
+    pub fn topics_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &TopicKey> {
+        self.topics.with_expired_ids(self.start_of_grace(stamp))
+    }
+
+    fn start_of_grace(&self, stamp: Millis) -> Millis {
+        let now = self.clock.at(stamp);
+        Millis(now.0.saturating_sub(EXPIRED_ID_GRACE_MILLIS))
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,10 +9,12 @@ use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::cluster::rules::RulesVersion;
+use crate::collections::memory::{MemoryCounter, allocation_bytes, arc_bytes, tree_bytes};
 use crate::command::{CommandError, Outcome, Reply, Request};
 use crate::ids::{RequestId, SessionId};
 use crate::message::ContentLocation;
 use crate::time::Millis;
+use crate::topics::subscription::Notification;
 
 /// Sessions without requests are dropped after this time, which is far longer than any retry takes.
 const IDLE_LIMIT_MILLIS: u64 = 600_000;
@@ -29,6 +31,8 @@ const KEPT_CAPACITY: usize = 4_096;
 pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
     by_last_use: BTreeSet<(Millis, SessionId)>,
+    /// The replies of all sessions.
+    memory: MemoryCounter,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -50,26 +54,40 @@ impl Session {
         }
     }
 
-    fn remember(&mut self, sequence: u64, reply: Reply<ContentLocation>) {
+    fn remember(
+        &mut self,
+        sequence: u64,
+        reply: Reply<ContentLocation>,
+        memory: &mut MemoryCounter,
+    ) {
+        memory.add(memory_bytes(&reply));
         match self.find(sequence) {
-            Ok(at) => self.replies[at].1 = reply,
+            Ok(at) => {
+                memory.subtract(memory_bytes(&self.replies[at].1));
+                self.replies[at].1 = reply;
+            }
             Err(at) => self.replies.insert(at, (sequence, reply)),
         }
     }
 
-    /// Drops the replies to the requests before this one.
-    fn finish_below(&mut self, sequence: u64) {
+    /// Drops the replies to the requests before this one. Returns their memory.
+    fn finish_below(&mut self, sequence: u64) -> usize {
         if sequence <= self.finished_below {
-            return;
+            return 0;
         }
         self.finished_below = sequence;
-        while self.replies.front().is_some_and(|(it, _)| *it < sequence) {
+        let mut freed = 0;
+        while let Some((first, reply)) = self.replies.front()
+            && *first < sequence
+        {
+            freed += memory_bytes(reply);
             self.replies.pop_front();
         }
         // One request that hung has kept the replies to all later ones.
         if self.replies.capacity() > KEPT_CAPACITY.max(4 * self.replies.len()) {
             self.replies.shrink_to(KEPT_CAPACITY);
         }
+        freed
     }
 }
 
@@ -104,6 +122,24 @@ fn encoded_bytes(outcome: &Outcome<ContentLocation>) -> usize {
     }
 }
 
+/// The approximate memory of a reply.
+fn memory_bytes(reply: &Reply<ContentLocation>) -> usize {
+    size_of_val(reply) + reply.as_ref().map_or(0, allocated_bytes)
+}
+
+fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
+    match outcome {
+        Outcome::Received(each) => size_of_val(each.as_slice()),
+        Outcome::Notified(each) => {
+            size_of_val(each.as_slice()) + each.len() * arc_bytes(size_of::<Notification>())
+        }
+        Outcome::Sent(each) => size_of_val(each.as_slice()),
+        Outcome::Each(each) => size_of_val(each.as_slice()),
+        Outcome::Sending(it) => size_of_val(&**it) + allocated_bytes(&it.outcome),
+        _ => 0,
+    }
+}
+
 impl Sessions {
     /// The reply to a request that must not be executed, because it was executed before or its router gave up on it.
     pub(crate) fn settled(
@@ -112,12 +148,15 @@ impl Sessions {
         request: &Request,
     ) -> Option<Reply<ContentLocation>> {
         let session = self.touch(wall, request.id.session);
-        session.finish_below(request.finished_below);
-        if request.id.sequence < session.finished_below {
-            return Some(Err(CommandError::RequestAbandoned));
-        }
-        let at = session.find(request.id.sequence).ok()?;
-        Some(session.replies[at].1.clone())
+        let freed = session.finish_below(request.finished_below);
+        let reply = if request.id.sequence < session.finished_below {
+            Some(Err(CommandError::RequestAbandoned))
+        } else {
+            let at = session.find(request.id.sequence).ok();
+            at.map(|at| session.replies[at].1.clone())
+        };
+        self.memory.subtract(freed);
+        reply
     }
 
     /// Whether the reply to this request is kept.
@@ -132,7 +171,7 @@ impl Sessions {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
             && !is_injected(Bug::RequestIdsForgotten)
         {
-            session.remember(request.id.sequence, reply);
+            session.remember(request.id.sequence, reply, &mut self.memory);
         }
     }
 
@@ -165,8 +204,20 @@ impl Sessions {
             && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS || self.by_id.len() > limit)
         {
             self.by_last_use.pop_first();
-            self.by_id.remove(&id);
+            for (_, reply) in self.by_id.remove(&id).into_iter().flat_map(|it| it.replies) {
+                self.memory.subtract(memory_bytes(&reply));
+            }
         }
+    }
+
+    /// The approximate memory of the sessions and their replies.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let len = self.by_id.len();
+        let smallest_list = allocation_bytes(4 * size_of::<(u64, Reply<ContentLocation>)>());
+        self.memory.bytes()
+            + len * smallest_list
+            + tree_bytes::<(SessionId, Session)>(len)
+            + tree_bytes::<(Millis, SessionId)>(len)
     }
 
     /// The number of stored replies.
@@ -206,7 +257,7 @@ impl Sessions {
             }
             SessionsPart::Reply(request, reply) => {
                 let session = self.by_id.get_mut(&request.session)?;
-                session.remember(request.sequence, *reply);
+                session.remember(request.sequence, *reply, &mut self.memory);
             }
         }
         Some(())

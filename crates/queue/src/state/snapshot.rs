@@ -11,6 +11,7 @@ use crate::cluster::access_keys::{AccessKeys, AccessKeysPart};
 use crate::cluster::legacy_policies::{LegacyPolicies, LegacyPoliciesPart};
 use crate::cluster::members::{Members, MembersPart};
 use crate::cluster::rules::{Cluster, RulesVersion};
+use crate::collections::interner::Interner;
 use crate::ids::QueueKey;
 use crate::message::ContentLocation;
 use crate::messages::MessagesPart;
@@ -23,6 +24,7 @@ use crate::spread::{SpreadPart, SpreadQueues};
 use crate::state::State;
 use crate::state::clock::QueueClock;
 use crate::state::sessions::{Sessions, SessionsPart};
+use crate::topics::subscription::Heading;
 use crate::topics::{Topics, TopicsPart};
 
 /// The estimated size at which a chunk is full.
@@ -225,6 +227,8 @@ pub struct SnapshotAssembly {
     policies_without_partitions: LegacyPolicies,
     channels: Channels,
     spread: SpreadQueues,
+    /// A snapshot repeats the heading of a notification for each copy.
+    headings: Interner<Heading>,
     /// The queue whose messages are being restored.
     partition: Option<(QueueKey, Partition)>,
 }
@@ -313,7 +317,7 @@ impl SnapshotAssembly {
             }
             Part::Messages(part) => {
                 let (key, partition) = self.partition.as_mut()?;
-                partition.messages.restore(key, part)
+                partition.messages.restore(key, part, &mut self.headings)
             }
         }
     }

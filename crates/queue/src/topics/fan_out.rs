@@ -7,7 +7,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, SubscriptionId};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -15,7 +15,6 @@ use crate::messages::partition::Partition;
 use crate::state::{Context, State};
 use crate::time::{Millis, Seconds};
 use crate::topics::published::{Published, Recipient};
-use crate::topics::subscription::Notification;
 
 /// What a queue has done with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,16 +154,8 @@ impl State {
             identity: Identity::derived(context.nonce, context.ordinal, ordinal),
             content: published.content,
         };
-        let notification = to.has_envelope.then(|| {
-            Arc::new(Notification {
-                topic: Arc::clone(&published.topic),
-                subscription: to.subscription,
-                id: published.id,
-                heading: published.heading.clone(),
-                published_at: published.at,
-            })
-        });
-        partition.take_copy(now, published, copy, notification, rules)?;
+        let envelope_of = to.has_envelope.then_some(to.subscription);
+        partition.take_copy(now, published, copy, envelope_of, rules)?;
         let visible = partition.messages.take_became_receivable();
         context.report_published(&to.queue, copy.identity.id, visible);
         let delay = partition.attributes.delay;
@@ -190,10 +181,11 @@ impl Partition {
         now: Millis,
         published: &Published,
         copy: LoggedMessage,
-        notification: Option<Arc<Notification>>,
+        envelope_of: Option<SubscriptionId>,
         rules: RulesVersion,
     ) -> Option<()> {
         let (group, delay) = (published.message_group.as_deref(), self.attributes.delay);
+        let notification = envelope_of.map(|subscription| (published, subscription));
         let messages = &mut self.messages;
         let Some(fifo) = self.attributes.fifo else {
             // Standard queues ignore the message groups of FIFO topics.

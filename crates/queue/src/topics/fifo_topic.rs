@@ -29,6 +29,10 @@ impl TopicOrder {
         }
     }
 
+    pub(super) fn deduplication(&self) -> &Deduplication {
+        &self.deduplication
+    }
+
     pub(super) fn restore(&mut self, accepted: Accepted) -> Option<()> {
         self.deduplication.restore(accepted)
     }
@@ -51,7 +55,7 @@ impl TopicOrder {
         message: MessageId,
     ) -> Admission {
         if let Some(original) = self.deduplication.find(now, &key) {
-            return Admission::Duplicate(original.clone());
+            return Admission::Duplicate(original);
         }
         let number = SequenceNumber(self.next);
         self.next += 1;

@@ -67,7 +67,7 @@ impl State {
                 }
             }
             let subject = publication.subject().map(Arc::from);
-            let heading = Heading::of(accepted.sequence_number, subject);
+            let heading = Arc::new(Heading::of(accepted.sequence_number, subject));
             let versions = texts.iter().map(|(text, logged)| {
                 let message = &text.message;
                 let ids = |id: &str| DeduplicationIds::new(&message.content, id.to_owned());

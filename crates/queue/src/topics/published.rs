@@ -15,7 +15,7 @@ use crate::topics::subscription::{Heading, Notification};
 pub(crate) struct Published {
     pub(crate) topic: Arc<TopicKey>,
     pub(crate) id: MessageId,
-    pub(crate) heading: Heading,
+    pub(crate) heading: Arc<Heading>,
     pub(crate) at: Millis,
     pub(crate) content: ContentLocation,
     /// As counted against the limit of a queue.

@@ -191,7 +191,7 @@ pub struct Notification {
 
 /// Optional fields of a notification. New variants go at the end. The first two are encoded like the optional subject
 /// that preceded this type.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Heading {
     /// No optional fields.
     Plain,

@@ -1,0 +1,195 @@
+//! The fields that only some stored messages have. Their layout in memory is smaller than that of their encoding.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::notifications::StoredNotification;
+use crate::collections::memory::allocation_bytes;
+use crate::ids::{MessageId, QueueKey};
+
+/// The optional fields of a message, in 16 bytes.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Optional {
+    /// Only a message group, which needs no allocation.
+    Group(Arc<str>),
+    Other(Option<Box<Details>>),
+}
+
+/// The fields of a notification or a dead letter. Snapshots and channels store the notification separately.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Details {
+    /// Without other fields, which is the most common case.
+    Notification(StoredNotification),
+    /// Both are missing only while the notification is stored separately.
+    Other {
+        notification: Option<Box<StoredNotification>>,
+        fields: Option<Box<OptionalFields>>,
+    },
+}
+
+impl Default for Details {
+    fn default() -> Self {
+        Details::Other {
+            notification: None,
+            fields: None,
+        }
+    }
+}
+
+impl Details {
+    fn fields_mut(&mut self) -> &mut OptionalFields {
+        match self {
+            Details::Notification(it) => {
+                *self = Details::Other {
+                    notification: Some(Box::new(it.clone())),
+                    fields: None,
+                };
+                self.fields_mut()
+            }
+            Details::Other { fields, .. } => fields.get_or_insert_default(),
+        }
+    }
+}
+
+/// The fields that are encoded with the message. A notification has them even if all are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct OptionalFields {
+    group: Option<Arc<str>>,
+    /// For a dead letter: the queue from which it was moved.
+    pub(super) dead_letter_source: Option<Arc<QueueKey>>,
+    /// For a dead letter in a FIFO queue: the id that it had when it was moved there. Boxed, because it would double
+    /// the size of this struct.
+    pub(super) dead_letter_id: Option<Box<MessageId>>,
+}
+
+impl OptionalFields {
+    fn of_group(group: Option<&Arc<str>>) -> Self {
+        OptionalFields {
+            group: group.cloned(),
+            ..OptionalFields::default()
+        }
+    }
+}
+
+impl Optional {
+    pub(super) fn of_group(group: Option<Arc<str>>) -> Self {
+        group.map_or(Optional::Other(None), Optional::Group)
+    }
+
+    /// Equal fields always get the same layout, so that a restored message equals its original.
+    fn of_fields(fields: OptionalFields) -> Self {
+        if fields.dead_letter_source.is_none() && fields.dead_letter_id.is_none() {
+            let empty = || Optional::Other(Some(Box::default()));
+            return fields.group.map_or_else(empty, Optional::Group);
+        }
+        Optional::boxed(fields)
+    }
+
+    fn boxed(fields: OptionalFields) -> Self {
+        Optional::Other(Some(Box::new(Details::Other {
+            notification: None,
+            fields: Some(Box::new(fields)),
+        })))
+    }
+
+    fn details(&self) -> Option<&Details> {
+        match self {
+            Optional::Group(_) => None,
+            Optional::Other(details) => details.as_deref(),
+        }
+    }
+
+    fn details_mut(&mut self) -> &mut Details {
+        match self {
+            Optional::Group(group) => {
+                *self = Optional::boxed(OptionalFields::of_group(Some(group)));
+                self.details_mut()
+            }
+            Optional::Other(details) => details.get_or_insert_default(),
+        }
+    }
+
+    pub(super) fn fields(&self) -> Option<&OptionalFields> {
+        match self.details()? {
+            Details::Notification(_) => None,
+            Details::Other { fields, .. } => fields.as_deref(),
+        }
+    }
+
+    /// The caller must set a field.
+    pub(super) fn fields_mut(&mut self) -> &mut OptionalFields {
+        self.details_mut().fields_mut()
+    }
+
+    pub(super) fn group(&self) -> Option<&Arc<str>> {
+        match self {
+            Optional::Group(group) => Some(group),
+            Optional::Other(_) => self.fields()?.group.as_ref(),
+        }
+    }
+
+    pub(super) fn set_group(&mut self, group: Arc<str>) {
+        match self.details() {
+            Some(_) => self.fields_mut().group = Some(group),
+            None => *self = Optional::Group(group),
+        }
+    }
+
+    pub(super) fn notification(&self) -> Option<&StoredNotification> {
+        match self.details()? {
+            Details::Notification(it) => Some(it),
+            Details::Other { notification, .. } => notification.as_deref(),
+        }
+    }
+
+    pub(super) fn set_notification(&mut self, new: StoredNotification) {
+        match self.details_mut() {
+            Details::Other {
+                notification,
+                fields: Some(_),
+            } => *notification = Some(Box::new(new)),
+            details => *details = Details::Notification(new),
+        }
+    }
+
+    pub(super) fn take_notification(&mut self) -> Option<StoredNotification> {
+        let notification = self.notification()?.clone();
+        *self = Optional::of_fields(self.fields().cloned().unwrap_or_default());
+        Some(notification)
+    }
+
+    /// The approximate memory of its allocations, without those that the messages of a queue share.
+    pub(super) fn memory_bytes(&self) -> usize {
+        if self.details().is_none() {
+            return 0;
+        }
+        let notification = self.notification();
+        let boxes = self.fields().map_or(0, |fields| {
+            let id = fields.dead_letter_id.as_deref().map_or(0, size_of_val);
+            allocation_bytes(size_of_val(fields))
+                + id
+                + allocation_bytes(notification.map_or(0, size_of_val))
+        });
+        allocation_bytes(size_of::<Details>())
+            + boxes
+            + notification.map_or(0, StoredNotification::memory_bytes)
+    }
+}
+
+impl Serialize for Optional {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match (self, self.fields()) {
+            (Optional::Other(None), _) => serializer.serialize_none(),
+            (_, Some(fields)) => serializer.serialize_some(fields),
+            (_, None) => serializer.serialize_some(&OptionalFields::of_group(self.group())),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Optional {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let fields = Option::deserialize(deserializer)?;
+        Ok(fields.map_or(Optional::Other(None), Optional::of_fields))
+    }
+}

@@ -1,0 +1,179 @@
+//! Tests the memory that each kind of message takes, and that it is freed.
+
+use std::sync::Arc;
+
+use crate::cluster::rules::RulesVersion;
+use crate::command::{Command, Outcome};
+use crate::ids::MessageId;
+use crate::message::NewMessage;
+use crate::queues::attributes::Tags;
+use crate::testing::{self, LoggedState, queue_key, topic_key};
+use crate::time::Seconds;
+use crate::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
+
+const COUNT: u64 = 6_400;
+
+/// A state with a topic to which these queues are subscribed.
+fn subscribed(topic: &str, queues: &[&str]) -> LoggedState {
+    let mut logged = LoggedState::new(RulesVersion::NEWEST);
+    let create = TopicCommand::Create {
+        topic: topic_key(topic),
+        attributes: TopicAttributes::default(),
+        tags: Tags::new(),
+    };
+    logged.execute(Command::Topic(Box::new(create))).unwrap();
+    for queue in queues.iter().copied().map(queue_key) {
+        logged
+            .execute(testing::create_queue(queue.clone()))
+            .unwrap();
+        let subscribe = TopicCommand::Subscribe {
+            topic: topic_key(topic),
+            queue,
+            wanted: Box::default(),
+        };
+        logged.execute(Command::Topic(Box::new(subscribe))).unwrap();
+    }
+    logged
+}
+
+fn publish(logged: &mut LoggedState, topic: &str, message: NewMessage, part: Part) {
+    let (topic, messages) = (
+        Box::new(topic_key(topic)),
+        vec![Publication { message, part }],
+    );
+    logged
+        .execute(Command::Publish { topic, messages })
+        .unwrap();
+}
+
+fn send(logged: &mut LoggedState, queue: &str, message: NewMessage) {
+    let (queue, messages) = (queue_key(queue), vec![message]);
+    logged
+        .execute(Command::SendMessages { queue, messages })
+        .unwrap();
+}
+
+/// A message with this group and deduplication id.
+fn named(id: String) -> NewMessage {
+    let mut message = testing::message("body");
+    message.content.deduplication_id = Some(id.clone());
+    message.message_group = Some(id);
+    message
+}
+
+fn queued_bytes(logged: &LoggedState) -> u64 {
+    logged.state.memory_of_queues().map(|(_, it)| it).sum()
+}
+
+#[track_caller]
+fn assert_each_takes(mut logged: LoggedState, bytes: std::ops::Range<u64>) {
+    let before = queued_bytes(&logged) / COUNT;
+    logged.restore_from_snapshot();
+    let after = queued_bytes(&logged) / COUNT;
+    assert!(bytes.contains(&before), "{before} bytes");
+    assert!(bytes.contains(&after), "{after} bytes after a restart");
+}
+
+#[test]
+fn a_notification_takes_about_160_bytes() {
+    let mut logged = subscribed("t", &["q"]);
+    for _ in 0..COUNT {
+        publish(&mut logged, "t", testing::message("body"), Part::Message);
+    }
+    assert_each_takes(logged, 155..170);
+}
+
+#[test]
+fn a_fifo_message_takes_about_360_bytes_with_uuids_and_590_with_the_longest_ids() {
+    for (width, bytes) in [(36, 330..380), (128, 555..605)] {
+        let mut logged = subscribed("t", &[]);
+        logged
+            .execute(testing::create_queue(queue_key("q.fifo")))
+            .unwrap();
+        for number in 0..COUNT {
+            let id = MessageId(number.into()).to_string();
+            send(&mut logged, "q.fifo", named(format!("{id:x<width$}")));
+        }
+        assert_each_takes(logged, bytes);
+    }
+}
+
+#[test]
+fn notifications_share_their_topic_and_subject_also_after_a_restart() {
+    for restarts in [false, true] {
+        let mut logged = subscribed("t", &["a", "b"]);
+        for subject in ["first", "second"] {
+            publish(
+                &mut logged,
+                "t",
+                testing::message("body"),
+                Part::WithSubject(subject.to_owned()),
+            );
+        }
+        if restarts {
+            let mut assembly = crate::state::snapshot::SnapshotAssembly::default();
+            let config = bincode::config::standard();
+            for chunk in logged.state.into_chunks() {
+                let bytes = bincode::serde::encode_to_vec(chunk, config).unwrap();
+                let (chunk, _) = bincode::serde::decode_from_slice(&bytes, config).unwrap();
+                assembly.push(chunk).unwrap();
+            }
+            logged.state = assembly.finish().unwrap();
+        }
+        let [first, second, copy] = ["a", "a", "b"].map(|queue| {
+            match logged.execute(testing::receive(queue_key(queue), 1)) {
+                Ok(Outcome::Notified(mut each)) => each.remove(0).notification.unwrap(),
+                other => panic!("{other:?}"),
+            }
+        });
+        assert!(Arc::ptr_eq(&first.topic, &second.topic));
+        let [subject, of_copy] = [&first, &copy].map(|it| it.heading.subject().unwrap());
+        assert!(std::ptr::eq(subject, of_copy));
+    }
+}
+
+#[test]
+fn a_queue_takes_no_memory_after_messages_in_all_states_have_expired() {
+    for (topic, name) in [("t", "q"), ("t.fifo", "q.fifo")] {
+        let (mut logged, queue) = (subscribed(topic, &[name]), queue_key(name));
+        for number in 0..500 {
+            let mut message = named(number.to_string());
+            message.message_group = Some((number % 150).to_string());
+            if number % 2 == 0 {
+                publish(
+                    &mut logged,
+                    topic,
+                    message,
+                    Part::WithSubject("s".to_owned()),
+                );
+            } else {
+                message.delay = Some(Seconds(number % 90));
+                send(&mut logged, name, message);
+            }
+            logged.now.0 += 1_000;
+            logged.execute(testing::receive(queue.clone(), 2)).unwrap();
+            if number == 300 {
+                logged.restore_from_snapshot();
+            }
+        }
+        assert!(queued_bytes(&logged) > 50_000);
+        logged.now = logged.now + Seconds(14 * 86_400);
+        logged
+            .execute(Command::GetQueueAttributes { queue })
+            .unwrap();
+        assert_eq!(queued_bytes(&logged), 0);
+    }
+}
+
+#[test]
+fn the_estimate_does_not_depend_on_clones_of_the_state() {
+    let [cloned, not_cloned] = [true, false].map(|clones| {
+        let mut logged = subscribed("t.fifo", &["q.fifo"]);
+        for number in 0..300 {
+            let _clone = clones.then(|| logged.state.clone());
+            send(&mut logged, "q.fifo", named(number.to_string()));
+        }
+        logged.state.memory_bytes()
+    });
+    assert_eq!(cloned, not_cloned);
+}

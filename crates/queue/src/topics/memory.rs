@@ -1,0 +1,27 @@
+//! The memory of topics and subscriptions.
+
+use super::Topics;
+use crate::ids::TopicKey;
+use crate::time::Millis;
+
+/// With names of usual length. Counting attributes and filter policies would take time for each subscription.
+const TOPIC_BYTES: usize = 600;
+const SUBSCRIPTION_BYTES: usize = 500;
+
+impl Topics {
+    /// FIFO topics with deduplication ids that had expired at this time.
+    pub(crate) fn with_expired_ids(&self, time: Millis) -> impl Iterator<Item = &TopicKey> {
+        let orders = self.orders.iter();
+        orders.filter_map(move |(key, it)| it.deduplication().has_expired(time).then_some(key))
+    }
+
+    /// The approximate memory, with the deduplication ids of FIFO topics.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let ids = self
+            .orders
+            .iter()
+            .map(|(_, it)| it.deduplication().memory_bytes());
+        let subscriptions = self.subscriptions.len() + self.ended.len();
+        self.by_key.len() * TOPIC_BYTES + subscriptions * SUBSCRIPTION_BYTES + ids.sum::<usize>()
+    }
+}
