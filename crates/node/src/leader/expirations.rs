@@ -1,16 +1,18 @@
 //! Processes expired delays, visibility timeouts and retention periods of idle queues while this node leads.
 //!
 //! Each node counts messages as of the last command. Without this, a message that was received and never deleted
-//! would stay in flight for all observers.
+//! would stay in flight for all observers. Idle FIFO queues and topics also drop their expired deduplication ids.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::QueueKey;
-use zonemq_raft::{Group, Leadership};
+use zonemq_queue::state::State;
+use zonemq_queue::time::Millis;
+use zonemq_raft::Leadership;
 
 use super::service::LeaderService;
 
@@ -20,6 +22,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_FACTOR: u32 = 100;
 /// Queues to update at once; the next check finds the others.
 const MAX_QUEUES_PER_CHECK: usize = 1_000;
+/// Fewer, because a publish lists the subscriptions of its topic.
+const MAX_TOPICS_PER_CHECK: usize = 100;
 
 /// Runs until the group ends.
 pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
@@ -28,28 +32,86 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
     let leads = |now: &Leadership| now.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
         let began = Instant::now();
-        let mut expired = expired(group);
+        let now = group.time().now();
+        let mut commands = group.read(|state| due_commands(state, now));
         // Its retention period may have been raised since.
-        expired.retain(|queue| !service.is_set_back(queue));
+        commands.retain(|command| match command {
+            Command::GetQueueAttributes { queue } => !service.is_set_back(queue),
+            _ => true,
+        });
         let pause = PAUSE.max(began.elapsed() * PAUSE_FACTOR);
-        join_all(expired.into_iter().map(|queue| refresh(&service, queue))).await;
+        // After an error, the next leader repeats the command, and a deleted queue needs nothing.
+        join_all(commands.into_iter().map(|it| service.propose_own(it))).await;
         sleep(pause).await;
     }
 }
 
-fn expired(group: &Group) -> Vec<QueueKey> {
-    let now = group.time().now();
-    group.read(|state| {
-        state
-            .queues_with_due_maintenance(now)
-            .take(MAX_QUEUES_PER_CHECK)
-            .cloned()
-            .collect()
-    })
+/// Commands whose only effect is the maintenance that is due.
+fn due_commands(state: &State, now: Millis) -> Vec<Command> {
+    let queues = state
+        .queues_with_due_maintenance(now)
+        .chain(state.queues_with_expired_ids(now));
+    let queues: BTreeSet<_> = queues.take(MAX_QUEUES_PER_CHECK).collect();
+    let queues = queues
+        .into_iter()
+        .cloned()
+        .map(|queue| Command::GetQueueAttributes { queue });
+    let topics = state
+        .topics_with_expired_ids(now)
+        .take(MAX_TOPICS_PER_CHECK);
+    let topics = topics.cloned().map(|topic| Command::Publish {
+        topic: Box::new(topic),
+        messages: Vec::new(),
+    });
+    queues.chain(topics).collect()
 }
 
-async fn refresh(service: &LeaderService, queue: QueueKey) {
-    let get = Command::GetQueueAttributes { queue };
-    // The next leader repeats it, and a deleted queue needs nothing.
-    let _ = service.propose_own(get).await;
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::cluster::rules::RulesVersion;
+    use zonemq_queue::queues::attributes::Tags;
+    use zonemq_queue::testing::{self, LoggedState};
+    use zonemq_queue::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
+
+    use super::*;
+
+    #[test]
+    fn idle_fifo_queues_and_topics_drop_their_expired_deduplication_ids() {
+        let mut logged = LoggedState::new(RulesVersion::NEWEST);
+        let (queue, topic) = (testing::queue_key("q.fifo"), testing::topic_key("t.fifo"));
+        let mut message = testing::message("body");
+        message.content.deduplication_id = Some("id".to_owned());
+        let create = TopicCommand::Create {
+            topic: topic.clone(),
+            attributes: TopicAttributes::default(),
+            tags: Tags::new(),
+        };
+        for command in [
+            testing::create_queue(queue.clone()),
+            Command::Topic(Box::new(create)),
+            Command::SendMessages {
+                queue,
+                messages: vec![message.clone()],
+            },
+            Command::Publish {
+                topic: Box::new(topic),
+                messages: vec![Publication {
+                    message,
+                    part: Part::Message,
+                }],
+            },
+        ] {
+            logged.execute(command).unwrap();
+        }
+        assert!(due_commands(&logged.state, Millis(329_999)).is_empty());
+
+        logged.now = Millis(330_000);
+        let commands = due_commands(&logged.state, logged.now);
+        assert_eq!(commands.len(), 2);
+        for command in commands {
+            logged.execute(command).unwrap();
+        }
+        assert!(due_commands(&logged.state, logged.now).is_empty());
+        assert_eq!(logged.state.messages(), 1);
+    }
 }
