@@ -30,6 +30,7 @@ use crate::replication::applied::{self, Applied};
 use crate::snapshots::fetch::FetchRequest;
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::parts::Parts;
+use crate::snapshots::send_window::SendWindow;
 use crate::snapshots::transfer::{SnapshotHeader, SnapshotReceiver};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
@@ -327,8 +328,9 @@ impl GroupService {
         let resume = first_message(rpc).await?;
         let resume = codec::decode(&resume).map_err(refusal)?;
         let mut parts = Parts::new(snapshot_file, self.log.clone(), resume);
+        let window = SendWindow::new();
         while let Some(part) = parts.next().await.map_err(refusal)? {
-            rpc.responder.reply(part).await;
+            rpc.responder.reply(window.admit(part).await).await;
         }
         Ok(())
     }

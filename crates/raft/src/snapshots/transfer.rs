@@ -17,6 +17,7 @@ use crate::codec;
 use crate::repair::content_repair::append_retained;
 use crate::snapshots::file::{Snapshot, SnapshotError, SnapshotFile, SnapshotInfo};
 use crate::snapshots::parts::{Parts, Resume, SnapshotMessage, retained};
+use crate::snapshots::send_window::SendWindow;
 use crate::snapshots::store::SnapshotStore;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::Service;
@@ -85,10 +86,11 @@ pub(crate) async fn send(
     let is_first = resume.contents_through.is_none();
     let mut parts = Parts::new(snapshot_file, log.clone(), resume);
     let mut last = log.last();
+    let window = SendWindow::new();
     while let Some(part) = parts.next().await? {
         until_it_fits(peers, target, group, parts.contents_bytes()).await?;
         let bytes = part.len();
-        sender.send(part.into()).await?;
+        sender.send(window.admit(part).await).await?;
         let before = std::mem::replace(&mut last, log.last());
         if is_first && before != last {
             first_copy_pace.pause(time_to_copy(bytes)).await;

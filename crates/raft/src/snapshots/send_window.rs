@@ -1,0 +1,56 @@
+//! Limits the parts of a snapshot that wait for a connection. Its queue counts frames, not bytes, so a sender that is
+//! faster than its peer would otherwise read up to a gigabyte into memory.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// A part has about a megabyte at most, unless the bodies of one entry are larger.
+const MAX_UNSENT_PARTS: usize = 8;
+
+/// The unsent parts of one transfer.
+pub(crate) struct SendWindow(Arc<Semaphore>);
+
+struct UnsentPart {
+    bytes: Vec<u8>,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for UnsentPart {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl SendWindow {
+    pub(crate) fn new() -> SendWindow {
+        SendWindow(Arc::new(Semaphore::new(MAX_UNSENT_PARTS)))
+    }
+
+    /// Waits for room. The part counts until the connection drops it, because it is written or the connection has ended.
+    pub(crate) async fn admit(&self, bytes: Vec<u8>) -> Bytes {
+        let permit = Arc::clone(&self.0).acquire_owned().await;
+        Bytes::from_owner(UnsentPart {
+            bytes,
+            _permit: permit.expect("the semaphore is never closed"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn a_full_window_admits_a_part_only_after_another_is_dropped() {
+        let window = SendWindow::new();
+        let admit = || window.admit(vec![1]).now_or_never();
+        let mut unsent: Vec<_> = (0..MAX_UNSENT_PARTS).map(|_| admit().unwrap()).collect();
+        assert_eq!(admit(), None);
+        unsent.pop();
+        assert_eq!(admit().unwrap(), vec![1]);
+    }
+}
