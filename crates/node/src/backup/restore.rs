@@ -134,9 +134,7 @@ impl<F: DiskFile> Restore<F> {
             open_segments: 1,
             progress,
         };
-        Ok(self
-            .backup
-            .restore(world, log, &snapshots_folder(data), &paused)
-            .await?)
+        let snapshots = snapshots_folder(data);
+        Ok(Box::pin(self.backup.restore(world, log, &snapshots, &paused)).await?)
     }
 }
