@@ -24,6 +24,7 @@ mod requests;
 mod retention;
 mod snapshot;
 mod stored_message;
+mod stored_notification;
 mod visibility;
 
 use std::sync::Arc;
@@ -47,12 +48,12 @@ use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
 use delays::Delay;
-use notifications::Origin;
 use pages::Pages;
 pub(crate) use removed::Removed;
 pub(crate) use snapshot::MessagesPart;
 use stored_message::DeadLetterHistory;
 pub(crate) use stored_message::StoredMessage;
+use stored_notification::Origin;
 use visibility::Visibility;
 
 /// The limit of SQS for messages in flight.

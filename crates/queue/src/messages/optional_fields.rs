@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::notifications::StoredNotification;
+use super::stored_notification::StoredNotification;
 use crate::collections::memory::allocation_bytes;
 use crate::ids::{MessageId, QueueKey};
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::notifications::StoredNotification;
 use super::stored_message::StoredMessage;
+use super::stored_notification::StoredNotification;
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
 use crate::collections::memory::{MemoryCounter, arc_bytes, tree_bytes};
 use crate::ids::MessageKey;

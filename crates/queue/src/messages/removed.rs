@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::delays::Delay;
-use super::notifications::StoredNotification;
 use super::stored_message::DeadLetterHistory;
+use super::stored_notification::StoredNotification;
 use super::{Messages, StoredMessage};
 use crate::ids::{MessageId, MessageKey};
 use crate::message::ContentLocation;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::notifications::StoredNotification;
 use super::pages::{Page, PageNumber};
 use super::stored_message::DeadLetterHistory;
+use super::stored_notification::StoredNotification;
 use super::visibility::Visibility;
 use super::{Messages, Order, group_of};
 use crate::collections::interner::Interner;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::{Bug, is_injected};
 
-use super::notifications::StoredNotification;
 use super::optional_fields::Optional;
+use super::stored_notification::StoredNotification;
 use super::visibility::{PackedVisibility, Visibility};
 use crate::ids::{MessageId, MessageKey, QueueId, QueueKey};
 use crate::message::{ContentLocation, ReceivedMessage, SequenceNumber};
