@@ -1,9 +1,13 @@
 //! Restores damaged message bodies: fetches them from the peers and writes them to the log again.
+//!
+//! Only a scan of all messages tells a damaged body from one whose message was deleted. Ordinary deletes leave thousands
+//! of those, so each scan decides on many bodies.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentLocation;
 use zonemq_wal::{GroupId, Part, Record, Wal};
@@ -26,11 +30,17 @@ const DELETION_CHECKS: u32 = 10;
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The most bodies that one request asks for.
 const LOCATIONS_PER_REQUEST: usize = 256;
+/// Entries that are fetched and written together, and their size. A peer must read them within the timeout.
+const ENTRIES_PER_BATCH: usize = 16;
+const BATCH_BYTES: usize = 1 << 20;
 
 /// Asks a peer for message bodies by their location.
 pub(crate) type ContentsRequest = Vec<ContentLocation>;
 /// The bodies in the same order; `None` if the peer cannot read one either.
 pub(crate) type ContentsReply = Vec<Option<Bytes>>;
+
+/// Bodies that messages still use; `None` if no node can deliver one now.
+pub(crate) type Restored = BTreeMap<ContentLocation, Option<Bytes>>;
 
 /// Restores message bodies of one group. Clones share it.
 #[derive(Clone, Debug)]
@@ -44,23 +54,55 @@ pub(crate) struct ContentRepair {
 }
 
 impl ContentRepair {
-    /// Whether any message uses the body at this location. Scans all messages, so it is for the case of damage only.
-    pub(crate) fn is_wanted(&self, location: ContentLocation) -> bool {
-        self.wanted_of(location.index).contains(&location)
+    /// All bodies that messages use in the entries of these locations, in the order of the log. Scans all messages.
+    fn wanted_in_entries(&self, locations: &[ContentLocation]) -> Vec<ContentLocation> {
+        if locations.is_empty() {
+            return Vec::new();
+        }
+        #[cfg(test)]
+        tests::SCANS.set(tests::SCANS.get() + 1);
+        let indexes: BTreeSet<u64> = locations.iter().map(|it| it.index).collect();
+        // A clone, so that no entry waits for the scan.
+        let state = applied::read(&self.applied, Clone::clone);
+        let all = state.content_locations();
+        entry::in_log_order(all.filter(|it| indexes.contains(&it.index)))
     }
 
-    fn wanted_of(&self, index: u64) -> Vec<ContentLocation> {
-        let applied = self.applied.read();
-        let locations = applied.state.content_locations();
-        entry::in_log_order(locations.filter(|location| location.index == index))
+    /// Those of these bodies that messages use. Scans all messages.
+    pub(crate) fn wanted_among(&self, locations: &[ContentLocation]) -> Vec<ContentLocation> {
+        let wanted = self.wanted_in_entries(locations);
+        let among = locations
+            .iter()
+            .filter(|it| wanted.binary_search(it).is_ok());
+        among.copied().collect()
     }
 
-    /// Fetches a message body from the peers. When this returns, all bodies of the same entry that were found are
-    /// durable here again. Entries that are not purged yet are an exception: their bodies are restored after the purge.
+    /// Fetches message bodies from the peers, except those of deleted messages. When this returns, all bodies of the same
+    /// entries that were found are durable here again. Entries that are not purged yet are an exception: their bodies are
+    /// restored after the purge.
+    pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
+        let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
+        let wanted = self.wanted_in_entries(locations);
+        let damaged = by_entry(&wanted).filter(|entry| entry.iter().any(|it| asked.contains(it)));
+        let damaged: Vec<ContentLocation> = damaged.flatten().copied().collect();
+        let (mut restored, mut done) = (Restored::new(), 0);
+        while let Some(batch) = first_batch(&damaged[done..]) {
+            done += batch.len();
+            let fetched = self.fetch(batch).await;
+            restored.extend(fetched.into_iter().filter(|(it, _)| asked.contains(it)));
+        }
+        restored
+    }
+
+    /// The same for one body.
     pub(crate) async fn restore(&self, location: ContentLocation) -> Option<Bytes> {
-        let locations = self.wanted_of(location.index);
+        self.restore_all(&[location]).await.remove(&location)?
+    }
+
+    /// Collects the bodies of whole entries from this node and its peers, and writes them again.
+    async fn fetch(&self, locations: &[ContentLocation]) -> Restored {
         let mut contents = Vec::with_capacity(locations.len());
-        for read in self.log.contents(&locations).await {
+        for read in self.log.contents(locations).await {
             contents.push(read.ok().filter(|bytes| entry::is_content(bytes)));
         }
         for node in self.membership.others() {
@@ -78,12 +120,9 @@ impl ContentRepair {
                 }
             }
         }
-        let at = locations.iter().position(|known| *known == location)?;
-        let wanted = contents[at].clone();
-        if self.log.purged_index() >= Some(location.index) {
-            self.keep(location.index, &locations, contents).await;
-        }
-        wanted
+        let fetched = locations.iter().copied().zip(contents).collect();
+        self.keep(locations, &fetched).await;
+        fetched
     }
 
     /// The bodies that are missing completely, for example because the entries that held them were damaged and a
@@ -97,22 +136,27 @@ impl ContentRepair {
     }
 
     /// Restores those bodies that are still needed. Returns the number of entries that lacked something.
-    pub(crate) async fn restore_missing(&self, mut missing: Vec<ContentLocation>) -> usize {
-        missing.sort_unstable();
-        missing.dedup_by_key(|location| location.index);
+    pub(crate) async fn restore_missing(&self, missing: Vec<ContentLocation>) -> usize {
+        let mut wanted = self.wanted_in_entries(&missing);
+        let (mut done, mut scanned) = (0, Instant::now());
         let (mut fetched, mut not_found) = (0, Vec::new());
-        for location in missing {
-            if self.is_wanted(location) {
-                tracing::debug!(place = ?location, "fetching the content of a message");
-                match self.restore(location).await {
-                    Some(_) => fetched += 1,
-                    None => not_found.push(location),
-                }
+        while let Some(batch) = first_batch(&wanted[done..]) {
+            done += batch.len();
+            tracing::debug!(place = ?batch[0], "fetching the contents of messages");
+            let found = self.fetch(batch).await;
+            let is_lacking = |location: &&ContentLocation| found[*location].is_none();
+            let complete = by_entry(batch).filter(|entry| !entry.iter().any(|it| is_lacking(&it)));
+            fetched += complete.count();
+            not_found.extend(batch.iter().filter(is_lacking));
+            // A node that is catching up learns meanwhile that most of the rest was deleted.
+            if scanned.elapsed() >= DELETION_CHECK_INTERVAL {
+                wanted = self.wanted_in_entries(&wanted[done..]);
+                (done, scanned) = (0, Instant::now());
             }
         }
         // A node that was away or out of space may not have applied yet that these messages were deleted.
         for _ in 0..DELETION_CHECKS {
-            not_found.retain(|location| self.is_wanted(*location));
+            not_found = self.wanted_among(&not_found);
             if not_found.is_empty() {
                 break;
             }
@@ -124,13 +168,14 @@ impl ContentRepair {
                 "fetched missing message contents from other nodes"
             );
         }
-        if !not_found.is_empty() {
+        let lost = by_entry(&not_found).count();
+        if lost > 0 {
             tracing::error!(
-                entries = not_found.len(),
+                entries = lost,
                 "message contents are missing on this node and on all nodes that can be reached"
             );
         }
-        fetched + not_found.len()
+        fetched + lost
     }
 
     async fn ask(&self, node: NodeId, locations: ContentsRequest) -> Option<ContentsReply> {
@@ -142,32 +187,64 @@ impl ContentRepair {
         codec::decode(&reply).ok()
     }
 
-    /// Writes the bodies of an entry again. The new record replaces everything that this node has of the entry, so it
-    /// is not written while a body that cannot be read now may be readable later.
-    async fn keep(&self, index: u64, locations: &[ContentLocation], contents: Vec<Option<Bytes>>) {
-        let is_lacking = |at: &usize| contents[*at].is_none();
-        let lacking = (0..locations.len()).filter(is_lacking);
-        let lacking: Vec<ContentLocation> = lacking.map(|at| locations[at]).collect();
-        if !lacking.is_empty() {
-            tracing::debug!(index, "no reachable node has the whole entry");
-        }
-        let mut lacking_here = with_segments(&self.wal, self.group, lacking.into_iter());
-        if lacking_here.any(|(_, segment)| segment.is_some()) {
+    /// Writes the bodies of purged entries again.
+    async fn keep(&self, locations: &[ContentLocation], fetched: &Restored) {
+        let kept = by_entry(locations).filter_map(|entry| self.replacement(entry, fetched));
+        let kept: Vec<(u64, Vec<Part>)> = kept.collect();
+        if kept.is_empty() || is_injected(Bug::RepairNotKept) {
             return;
         }
-        let found = locations.iter().zip(contents);
-        let parts = found.filter_map(|(location, bytes)| {
-            let (offset, bytes) = (location.offset, bytes?);
-            Some(Part { offset, bytes })
-        });
-        let parts = parts.collect();
-        if is_injected(Bug::RepairNotKept) {
-            return;
-        }
-        if append_retained(&self.wal, self.group, vec![(index, parts)]).await {
-            tracing::warn!(index, "restored an entry from a peer");
+        let with_bodies = kept.iter().filter(|(_, parts)| !parts.is_empty());
+        let restored: Vec<u64> = with_bodies.map(|(index, _)| *index).collect();
+        if append_retained(&self.wal, self.group, kept).await {
+            for index in restored {
+                tracing::warn!(index, "restored an entry from a peer");
+            }
         }
     }
+
+    /// The new record for the bodies of one entry. It replaces everything that this node has of the entry, so there is
+    /// none while a body that cannot be read now may be readable later.
+    fn replacement(
+        &self,
+        entry: &[ContentLocation],
+        fetched: &Restored,
+    ) -> Option<(u64, Vec<Part>)> {
+        let index = entry.first()?.index;
+        if self.log.purged_index() < Some(index) {
+            return None;
+        }
+        let parts = entry.iter().filter_map(|location| {
+            let (offset, bytes) = (location.offset, fetched.get(location)?.clone()?);
+            Some(Part { offset, bytes })
+        });
+        let parts: Vec<Part> = parts.collect();
+        if parts.len() < entry.len() {
+            tracing::debug!(index, "no reachable node has the whole entry");
+            if self.wal.segment_of(self.group, index).is_some() {
+                return None;
+            }
+        }
+        Some((index, parts))
+    }
+}
+
+/// Splits sorted locations into those of each entry.
+fn by_entry(locations: &[ContentLocation]) -> impl Iterator<Item = &[ContentLocation]> {
+    locations.chunk_by(|one, next| one.index == next.index)
+}
+
+/// The first of these sorted locations that are fetched together.
+fn first_batch(locations: &[ContentLocation]) -> Option<&[ContentLocation]> {
+    let (mut end, mut bytes) = (0, 0);
+    for entry in by_entry(locations).take(ENTRIES_PER_BATCH) {
+        bytes += entry.iter().map(|it| it.length as usize).sum::<usize>();
+        if end > 0 && bytes > BATCH_BYTES {
+            break;
+        }
+        end += entry.len();
+    }
+    (end > 0).then(|| &locations[..end])
 }
 
 /// Writes parts of entries durably. Returns `false` if the log has failed.
@@ -182,4 +259,69 @@ pub(crate) async fn append_retained(
         parts,
     });
     wal.append_durably(records.collect()).await.is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use zonemq_queue::cluster::rules::RulesVersion;
+    use zonemq_queue::command::Command;
+    use zonemq_queue::testing::{LoggedState, create_queue, message, queue_key};
+
+    use super::*;
+    use crate::test_node::TestNode;
+
+    thread_local! {
+        pub(super) static SCANS: Cell<usize> = const { Cell::new(0) };
+    }
+
+    /// Gives the node two messages in each of 100 entries, without their bodies.
+    fn lose_bodies(repair: &ContentRepair) -> Vec<ContentLocation> {
+        let mut logged = LoggedState::new(RulesVersion::NEWEST);
+        logged.execute(create_queue(queue_key("q"))).unwrap();
+        for _ in 0..100 {
+            let (queue, messages) = (queue_key("q"), vec![message("a"), message("b")]);
+            logged
+                .execute(Command::SendMessages { queue, messages })
+                .unwrap();
+        }
+        repair.applied.write().state = logged.state;
+        repair.missing()
+    }
+
+    fn of_deleted_messages() -> Vec<ContentLocation> {
+        let location = |index| ContentLocation {
+            index,
+            offset: 9,
+            length: 1,
+        };
+        (1_000..2_000).map(location).collect()
+    }
+
+    #[tokio::test]
+    async fn missing_bodies_of_deleted_messages_cost_one_scan_together() {
+        let node = TestNode::start().await;
+        let store = node.store().await;
+        let repair = &store.contents.repair;
+        lose_bodies(repair);
+        assert_eq!(repair.restore_missing(Vec::new()).await, 0);
+        assert_eq!(SCANS.get(), 0);
+        assert_eq!(repair.restore_missing(of_deleted_messages()).await, 0);
+        assert_eq!(SCANS.get(), 1);
+    }
+
+    #[tokio::test]
+    async fn one_scan_tells_lost_bodies_from_deleted_ones() {
+        let node = TestNode::start().await;
+        let store = node.store().await;
+        let repair = &store.contents.repair;
+        let lost: Vec<_> = lose_bodies(repair).into_iter().step_by(2).collect();
+        let asked = [of_deleted_messages(), lost.clone()].concat();
+        let restored = repair.restore_all(&asked).await;
+        assert_eq!(restored, lost.iter().map(|it| (*it, None)).collect());
+        assert_eq!((restored.len(), SCANS.get()), (100, 1));
+        store.contents.readable(&asked).await;
+        assert_eq!(SCANS.get(), 2);
+    }
 }

@@ -162,8 +162,16 @@ impl Scrub {
         let mut segments: Vec<SegmentId> = sealed.iter().map(|segment| segment.id).collect();
         segments.push(self.wal.current_segment());
         for segments in segments.chunks(SEGMENTS_AT_A_TIME) {
-            for locations in whole_entries(&self.locations_in(segments), READ_BYTES) {
-                self.check(locations).await;
+            let (mut all, mut done) = (self.locations_in(segments), 0);
+            while done < all.len() {
+                let next = whole_entries(&all[done..], READ_BYTES)
+                    .next()
+                    .unwrap_or_default();
+                done += next.len();
+                if self.check(next).await {
+                    // Their segment may be gone, and each further read from it would cost a scan.
+                    (all, done) = (self.repair.wanted_among(&all[done..]), 0);
+                }
                 self.pace.pause(PAUSE).await;
             }
         }
@@ -181,17 +189,19 @@ impl Scrub {
         )
     }
 
-    async fn check(&self, locations: &[ContentLocation]) {
-        for (location, read) in locations
-            .iter()
-            .zip(self.log.contents_on_disk(locations).await)
-        {
+    /// Restores the damaged ones of these bodies. Returns whether some are gone because their messages were deleted.
+    async fn check(&self, locations: &[ContentLocation]) -> bool {
+        let read = self.log.contents_on_disk(locations).await;
+        let unreadable = locations.iter().zip(read).filter_map(|(location, read)| {
             let is_intact = read.is_ok_and(|bytes| entry::is_content(&bytes));
-            if !is_intact && self.repair.is_wanted(*location) {
-                tracing::error!(place = ?location, "the content of a message is damaged");
-                self.count_damage();
-                self.repair.restore(*location).await;
-            }
+            (!is_intact).then_some(*location)
+        });
+        let unreadable: Vec<ContentLocation> = unreadable.collect();
+        let damaged = self.repair.restore_all(&unreadable).await;
+        for location in damaged.keys() {
+            tracing::error!(place = ?location, "the content of a message is damaged");
+            self.count_damage();
         }
+        damaged.len() < unreadable.len()
     }
 }

@@ -16,7 +16,7 @@ use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
 
 use crate::background::{Background, Pace, Worker};
-use crate::repair::content_repair::{ContentRepair, append_retained};
+use crate::repair::content_repair::{ContentRepair, Restored, append_retained};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
@@ -189,23 +189,29 @@ impl Work {
         }
     }
 
+    /// Reads message bodies, from the peers if necessary.
+    async fn read(&self, locations: &[ContentLocation]) -> Vec<ReadBody> {
+        let (mut found, mut unreadable) = (Restored::new(), Vec::new());
+        for (location, read) in locations.iter().zip(self.log.contents(locations).await) {
+            match read.ok().filter(|bytes| entry::is_content(bytes)) {
+                Some(bytes) => drop(found.insert(*location, Some(bytes))),
+                None => unreadable.push(*location),
+            }
+        }
+        found.extend(self.repair.restore_all(&unreadable).await);
+        let body = |location| match found.get(location) {
+            Some(Some(bytes)) => ReadBody::Content(bytes.clone()),
+            Some(None) => ReadBody::Unreadable,
+            None => ReadBody::Deleted,
+        };
+        locations.iter().map(body).collect()
+    }
+
     /// Copies these message bodies. Returns whether all of them could be copied.
     async fn copy(&self, locations: &[ContentLocation]) -> bool {
         let mut is_complete = true;
         for locations in whole_entries(locations, COPY_BYTES) {
-            let mut found = Vec::with_capacity(locations.len());
-            for (location, read) in locations.iter().zip(self.log.contents(locations).await) {
-                let read = read.ok().filter(|bytes| entry::is_content(bytes));
-                let bytes = match read {
-                    Some(bytes) => Some(bytes),
-                    None => self.repair.restore(*location).await,
-                };
-                found.push(match bytes {
-                    Some(bytes) => ReadBody::Content(bytes),
-                    None if self.repair.is_wanted(*location) => ReadBody::Unreadable,
-                    None => ReadBody::Deleted,
-                });
-            }
+            let found = self.read(locations).await;
             let (kept, is_all) = to_rewrite(locations, found);
             is_complete &= is_all;
             is_complete &= append_retained(&self.wal, self.group, kept).await;

@@ -33,55 +33,42 @@ impl MessageBodies {
             return Ok(Ok(outcome.with_contents(Vec::new())));
         }
         // Boxed, so that the future of a send is not as large as that of a receive.
-        let contents = Box::pin(self.read(locations)).await?;
+        let (contents, complete) = Box::pin(self.read(&locations)).await;
+        complete?;
         Ok(Ok(outcome.with_contents(contents)))
-    }
-
-    async fn read(
-        &self,
-        locations: Vec<ContentLocation>,
-    ) -> Result<Vec<Option<Content>>, Unreadable> {
-        let read = self.log.contents(&locations).await;
-        let mut contents = Vec::with_capacity(locations.len());
-        for (location, read) in locations.into_iter().zip(read) {
-            contents.push(match decoded(read) {
-                Ok(content) => Some(content),
-                Err(problem) => self.restore(location, &problem).await?,
-            });
-        }
-        Ok(contents)
     }
 
     /// `None` for each body that was deleted, or that no node can deliver now.
     pub(crate) async fn readable(&self, locations: &[ContentLocation]) -> Vec<Option<Content>> {
-        let read = self.log.contents(locations).await;
-        let mut contents = Vec::with_capacity(locations.len());
-        for (location, read) in locations.iter().zip(read) {
-            contents.push(match decoded(read) {
-                Ok(content) => Some(content),
-                Err(problem) => self.restore(*location, &problem).await.unwrap_or(None),
-            });
-        }
-        contents
+        self.read(locations).await.0
     }
 
-    /// Fetches a body from the peers. Returns `None` if the message was deleted, which can happen when an old reply is
-    /// repeated.
-    async fn restore(
+    /// The bodies that can be read, and whether all others were deleted, which can happen when an old reply is repeated.
+    async fn read(
         &self,
-        location: ContentLocation,
-        problem: &str,
-    ) -> Result<Option<Content>, Unreadable> {
-        if !self.repair.is_wanted(location) {
-            return Ok(None);
+        locations: &[ContentLocation],
+    ) -> (Vec<Option<Content>>, Result<(), Unreadable>) {
+        let (mut contents, mut problems) = (Vec::with_capacity(locations.len()), Vec::new());
+        for (at, read) in self.log.contents(locations).await.into_iter().enumerate() {
+            contents.push(decoded(read).map_err(|it| problems.push((at, it))).ok());
         }
-        tracing::error!(
-            place = ?location,
-            problem,
-            "the content of a message cannot be read"
-        );
-        let bytes = self.repair.restore(location).await.ok_or(Unreadable)?;
-        Ok(Some(entry::decode_content(&bytes).map_err(|_| Unreadable)?))
+        let mut complete = Ok(());
+        if problems.is_empty() {
+            return (contents, complete);
+        }
+        let unreadable: Vec<_> = problems.iter().map(|(at, _)| locations[*at]).collect();
+        let restored = Box::pin(self.repair.restore_all(&unreadable)).await;
+        for (at, problem) in problems {
+            let place = locations[at];
+            if let Some(bytes) = restored.get(&place) {
+                tracing::error!(?place, problem, "the content of a message cannot be read");
+                contents[at] = bytes.as_ref().and_then(|it| entry::decode_content(it).ok());
+                if contents[at].is_none() {
+                    complete = Err(Unreadable);
+                }
+            }
+        }
+        (contents, complete)
     }
 }
 
