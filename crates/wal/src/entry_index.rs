@@ -1,7 +1,10 @@
 //! The index in memory: the location of each entry in the segments.
 
+mod retained;
+
 use std::collections::BTreeMap;
 
+use self::retained::RetainedIndex;
 use crate::live_data::LiveData;
 use crate::record::{GroupId, Record, Seed};
 use crate::segment::SegmentId;
@@ -65,7 +68,7 @@ struct Run {
 struct GroupIndex {
     /// By the index of the first entry. Runs do not overlap.
     runs: BTreeMap<u64, Run>,
-    kept: BTreeMap<u64, RecordLocation>,
+    kept: RetainedIndex,
 }
 
 /// All segments, and the locations of their entries.
@@ -136,7 +139,7 @@ impl EntryIndex {
             Record::Entry { group, index, .. } => {
                 let group = self.groups.entry(*group).or_default();
                 group.truncate_from(*index);
-                group.kept.remove(index);
+                group.kept.remove(*index);
                 group.push(*index, segment, offset);
             }
             Record::TruncateAfter { group, index } => {
@@ -160,18 +163,12 @@ impl EntryIndex {
         for (group, last_index) in &segment.last_indexes {
             let entries = self.groups.get(group)?;
             let runs = entries.runs.iter().filter(|(_, run)| run.segment == id);
-            let kept = entries
-                .kept
-                .iter()
-                .filter(|(_, location)| location.segment == id);
             let summary = GroupSummary {
                 last_index: *last_index,
                 runs: runs
                     .map(|(first, run)| (*first, run.offsets.clone()))
                     .collect(),
-                kept: kept
-                    .map(|(index, location)| (*index, location.offset))
-                    .collect(),
+                kept: entries.kept.in_segment(id).collect(),
             };
             groups.insert(*group, summary);
         }
@@ -195,7 +192,7 @@ impl EntryIndex {
             for (first, offsets) in summary.runs {
                 group.truncate_from(first);
                 let last = first + offsets.len() as u64;
-                group.kept.retain(|index, _| !(first..last).contains(index));
+                group.kept.remove_range(first..last);
                 let segment = id;
                 group.runs.insert(first, Run { segment, offsets });
             }
@@ -213,9 +210,9 @@ impl EntryIndex {
         }
         for group in self.groups.values_mut() {
             group.runs.retain(|_, run| !segments.contains(&run.segment));
-            group
-                .kept
-                .retain(|_, location| !segments.contains(&location.segment));
+            for id in segments {
+                group.kept.remove_segment(*id);
+            }
         }
     }
 
@@ -241,8 +238,8 @@ impl EntryIndex {
 
     /// Returns the location of an entry or of its retained parts.
     pub(crate) fn locate(&self, group: GroupId, index: u64) -> Option<EntryLocation> {
-        if let Some(location) = self.groups.get(&group)?.kept.get(&index) {
-            return Some(EntryLocation::Retained(*location));
+        if let Some(location) = self.groups.get(&group)?.kept.get(index) {
+            return Some(EntryLocation::Retained(location));
         }
         self.locate_entry(group, index).map(EntryLocation::Entry)
     }
