@@ -1,7 +1,7 @@
 //! The lists of receivers that wait at the leader, without a log entry. For each message that becomes visible, by a
 //! send or at the end of a delay or visibility timeout, one receiver is woken.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,15 +10,19 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 use zonemq_queue::command::Event;
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{PendingReply, QueueTime};
 
+use super::alarms::Alarms;
 use super::announcements::Announcements;
 use super::protocol::LongPoll;
 
 /// Alarms refer to queue time, which continues while the machine sleeps. Timers do not, so none is longer
 /// than this.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
+/// When a receiver was woken, the next one is woken at least this much later.
+const WAKE_NEXT_MILLIS: u64 = 100;
 
 /// Waiting receivers by queue. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -37,8 +41,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct WaitLists {
     by_queue: BTreeMap<QueueKey, VecDeque<Position>>,
-    /// Times at which a queue with waiting receivers may have a message.
-    alarms: BTreeSet<(Millis, QueueKey)>,
+    alarms: Alarms,
     next_number: u64,
 }
 
@@ -84,17 +87,12 @@ impl WaitLists {
         for position in std::mem::take(&mut self.by_queue).into_values().flatten() {
             let _ = position.wake.send(None);
         }
-        self.alarms.clear();
+        self.alarms = Alarms::default();
     }
 
     /// Returns whether this alarm is the earliest now.
     fn set_alarm(&mut self, at: Millis, queue: &QueueKey) -> bool {
-        if !self.by_queue.contains_key(queue) {
-            return false;
-        }
-        let is_next = self.alarms.first().is_none_or(|(next, _)| at < *next);
-        self.alarms.insert((at, queue.clone()));
-        is_next
+        self.by_queue.contains_key(queue) && self.alarms.set(at, queue)
     }
 
     /// Adds a receiver at its position: behind those with smaller numbers.
@@ -139,22 +137,13 @@ impl WaitLists {
             // They find out that the queue is gone or spread, and report it.
             Event::QueueDeleted { queue } | Event::QueueSpread { queue } => {
                 self.wake(&queue, u64::MAX);
+                self.alarms.remove(&queue);
             }
             Event::ClockAdvanced => self.wake_all(),
             Event::Published { .. }
             | Event::Moved(_)
             | Event::Appended { .. }
             | Event::Dropped { .. } => {}
-        }
-    }
-
-    fn fire_alarms(&mut self, now: Millis) {
-        while let Some((at, _)) = self.alarms.first()
-            && *at <= now
-        {
-            if let Some((_, queue)) = self.alarms.pop_first() {
-                self.wake(&queue, 1);
-            }
         }
     }
 }
@@ -204,10 +193,36 @@ impl Waiters {
         self.locked().wake(queue, count);
     }
 
-    /// Wakes a receiver of the queue at this time, if one waits now.
+    /// Wakes a receiver of the queue at this time, if one waits now and there is a message then.
     pub(crate) fn wake_at(&self, at: Millis, queue: &QueueKey) {
         if self.locked().set_alarm(at, queue) {
             self.shared.alarms_changed.notify_one();
+        }
+    }
+
+    /// A receiver that was woken may disconnect, perhaps on another node, before it receives. Then the next one gets
+    /// the message.
+    pub(super) fn wake_another_soon(&self, now: Millis, queue: &QueueKey) {
+        // Rounded, so that many queues share one timer.
+        self.wake_at(
+            Millis((now.0 / WAKE_NEXT_MILLIS + 2) * WAKE_NEXT_MILLIS),
+            queue,
+        );
+    }
+
+    /// Sets the next alarms as well. A receiver cannot be relied on for that: it may be leaving.
+    fn fire_alarms(&self, now: Millis, readiness: impl Fn(&QueueKey) -> Readiness) {
+        // Unlocked afterwards, since others lock the lists while they read the state.
+        let due = self.locked().alarms.take_due(now);
+        for queue in &due {
+            match readiness(queue) {
+                Readiness::Now | Readiness::NoQueue => {
+                    self.wake(queue, 1);
+                    self.wake_another_soon(now, queue);
+                }
+                Readiness::At(at) => self.wake_at(at, queue),
+                Readiness::Empty => {}
+            }
         }
     }
 
@@ -236,9 +251,10 @@ impl Waiters {
         time: QueueTime,
         mut events: mpsc::Receiver<Vec<Event>>,
         on_batch: impl Fn(&[Event]),
+        readiness: impl Fn(&QueueKey) -> Readiness,
     ) {
         loop {
-            let next = self.locked().alarms.first().map(|(at, _)| *at);
+            let next = self.locked().alarms.earliest();
             let alarm = async {
                 match next {
                     Some(at) => {
@@ -259,7 +275,7 @@ impl Waiters {
                     }
                     None => return,
                 },
-                () = alarm => self.locked().fire_alarms(time.now()),
+                () = alarm => self.fire_alarms(time.now(), &readiness),
                 () = self.shared.alarms_changed.notified() => {}
             }
         }
@@ -399,9 +415,9 @@ mod tests {
         let mut first = waiters.join(&queue_key("a"), None);
         let mut second = waiters.join(&queue_key("a"), None);
         waiters.wake_at(Millis(10), &queue_key("a"));
-        waiters.locked().fire_alarms(Millis(9));
+        waiters.fire_alarms(Millis(9), |_| Readiness::Now);
         assert!(!is_woken(&mut first));
-        waiters.locked().fire_alarms(Millis(10));
+        waiters.fire_alarms(Millis(10), |_| Readiness::Now);
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
     }
@@ -418,5 +434,21 @@ mod tests {
         assert!(!is_woken(&mut second));
         waiters.locked().take_event(Event::ClockAdvanced);
         assert!(is_woken(&mut second));
+    }
+
+    #[test]
+    fn alarms_continue_past_deleted_messages_and_leaving_receivers_until_the_queue_is_deleted() {
+        let (waiters, queue) = (Waiters::default(), queue_key("a"));
+        let [mut first, mut second, _third] = [(); 3].map(|()| waiters.join(&queue, None));
+        let next = || waiters.locked().alarms.earliest();
+        waiters.wake_at(Millis(10), &queue);
+        waiters.fire_alarms(Millis(10), |_| Readiness::At(Millis(20)));
+        assert_eq!((waiters.count(), next()), (3, Some(Millis(20))));
+        waiters.fire_alarms(Millis(20), |_| Readiness::Now);
+        first.leave();
+        waiters.fire_alarms(Millis(2 * WAKE_NEXT_MILLIS), |_| Readiness::Now);
+        assert!(is_woken(&mut second) && next().is_some());
+        waiters.locked().take_event(Event::QueueDeleted { queue });
+        assert_eq!(next(), None);
     }
 }

@@ -1,5 +1,6 @@
 //! The work of the leader: executes commands, lets receivers wait, and runs background tasks for queues.
 
+mod alarms;
 mod announcements;
 pub(crate) mod arrivals;
 pub(crate) mod bootstrap_barrier;

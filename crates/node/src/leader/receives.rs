@@ -10,7 +10,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::state::Readiness;
-use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::time::Seconds;
 use zonemq_raft::{Attached, ProposeError};
 
 use super::announcements::Announcement;
@@ -19,8 +19,6 @@ use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
 
-/// When a receiver was woken, the next one is woken this much later.
-const WAKE_NEXT_MILLIS: u64 = 100;
 /// The most receivers that one send or publish considers. Others are woken after its commit.
 const MAX_OFFERS: usize = 128;
 
@@ -379,13 +377,9 @@ impl LeaderService {
         self.group.read(|state| state.readiness(queue, now))
     }
 
-    /// A receiver that was woken may disconnect, perhaps on another node, before it receives. Then the next one gets
-    /// the message.
     fn wake_another_soon(&self, queue: &QueueKey) {
-        let (now, pause) = (self.group.time().now().0, WAKE_NEXT_MILLIS);
-        // Rounded, so that many receivers share one timer.
         self.waiters
-            .wake_at(Millis((now / pause + 2) * pause), queue);
+            .wake_another_soon(self.group.time().now(), queue);
     }
 }
 

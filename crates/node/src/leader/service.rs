@@ -205,7 +205,8 @@ impl LeaderService {
             }
         };
         let (waiters, time) = (self.waiters.clone(), self.group.time().clone());
-        waiters.run(time, events, count).await;
+        let readiness = |queue: &_| self.readiness(queue);
+        waiters.run(time, events, count, readiness).await;
     }
 
     /// The decrypted content of a message, or why it cannot be read.
