@@ -218,15 +218,12 @@ impl LeaderService {
         match command {
             Command::SendMessages { queue, messages } => attach(queue, messages.len()),
             Command::Publish { topic, messages } if !self.waiters.is_empty() => {
-                let queues: Vec<QueueKey> = self.group.read(|state| {
-                    let all = state.subscribed_queues(topic);
-                    all.filter(|queue| self.waiters.at(queue) > 0)
-                        .take(MAX_OFFERS)
-                        .cloned()
-                        .collect()
-                });
-                for queue in &queues {
-                    attach(queue, messages.len());
+                let has_receiver = |queue: &QueueKey| self.waiters.at(queue) > 0;
+                let copies = self
+                    .group
+                    .read(|state| state.matching_queues(topic, messages, has_receiver));
+                for (queue, count) in copies.take(MAX_OFFERS) {
+                    attach(&queue, count);
                 }
             }
             _ => {}

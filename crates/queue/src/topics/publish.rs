@@ -168,6 +168,26 @@ impl State {
         Some(recipients.into_iter().map(|(id, _)| id).collect())
     }
 
+    /// The queues among the candidates whose filters match some of these messages, with the number of those. Filters are
+    /// evaluated by the iterator, which does not borrow the state, so that no entry waits for them.
+    pub fn matching_queues<'p, F: Fn(&QueueKey) -> bool>(
+        &self,
+        topic: &TopicKey,
+        publications: &'p [Publication],
+        is_candidate: F,
+    ) -> impl Iterator<Item = (Arc<QueueKey>, usize)> + use<'p, F> {
+        let all = self.topics.subscriptions_to(topic).map(|(_, it)| it);
+        let candidates: Vec<_> = all.filter(|it| is_candidate(&it.queue)).cloned().collect();
+        let messages = publications.iter().filter(|it| it.is_message());
+        let views = messages.map(|it| View::of(&it.message.content, self.cluster.rules));
+        let views: Vec<View<'p>> = views.collect();
+        candidates.into_iter().filter_map(move |it| {
+            let filter = it.filter.as_ref();
+            let count = views.iter().filter(|it| it.is_wanted_by(filter)).count();
+            (count > 0).then(|| (Arc::clone(&it.queue), count))
+        })
+    }
+
     /// The subscriptions of a topic that would not receive a message, each with the reason.
     pub fn omissions_of(
         &self,

@@ -5,6 +5,7 @@ mod encrypted_bodies;
 mod fifo_queues;
 mod group_bootstrap;
 mod groups;
+mod matching_queues;
 mod pending_changes;
 mod script_arguments;
 mod scripts;
