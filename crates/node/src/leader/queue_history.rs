@@ -1,7 +1,9 @@
 //! How many messages each queue held during the last hour, and how many passed through it.
 //!
-//! Every few seconds, the queues are recorded that have changed. So idle queues take no memory, and if very many are
-//! busy, the history is shorter.
+//! Every few seconds, the queues are recorded that have changed. So idle queues take no memory. If very many are busy,
+//! the oldest records are merged into minutes, and only if that is not enough, the history is shorter.
+
+mod step;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,15 +15,18 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::time::Millis;
 
+use self::step::{Holds, Point, Step, period_of};
 use super::message_counts::Counts;
 use super::queue_samples::{Period, Standing};
 
 /// The time between two records.
 pub(crate) const STEP: Duration = Duration::from_secs(5);
 /// An hour.
-const MAX_STEPS: usize = 720;
-/// Each takes 32 bytes: 16 MB.
-const MAX_POINTS: usize = 500_000;
+const MAX_RECORDS: u32 = 720;
+/// Each takes 32 bytes: 16 MiB.
+const MAX_POINTS: usize = 1 << 19;
+/// The last minute is never merged: rates and short periods need it.
+const UNMERGED_STEPS: usize = 12;
 /// Steps over which rates are measured.
 const RATE_STEPS: usize = 2;
 
@@ -45,6 +50,8 @@ struct History {
     /// Numbers of queues are not used again.
     next_number: u32,
     steps: VecDeque<Step>,
+    /// The sums over all steps.
+    records: u32,
     points: usize,
     /// What queues held before the first step, if anything, by their number.
     before: BTreeMap<u32, Holds>,
@@ -62,16 +69,6 @@ struct Known {
     since: Millis,
     holds: Holds,
     moved: Counts,
-}
-
-/// The messages in a queue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Holds {
-    visible: u32,
-    in_flight: u32,
-    delayed: u32,
-    /// When the oldest one was sent, in seconds of the queue time; 0 if there is none.
-    oldest_sent_at: u32,
 }
 
 impl Holds {
@@ -92,24 +89,6 @@ pub(crate) struct Moment {
     /// Tests can have advanced it.
     pub(crate) queue_time: Millis,
     pub(crate) standing: Standing,
-}
-
-#[derive(Debug)]
-struct Step {
-    at: Millis,
-    queue_time: Millis,
-    standing: Standing,
-    /// Queues that have changed, ordered by their number.
-    changed: Box<[Point]>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Point {
-    number: u32,
-    holds: Holds,
-    sent: u32,
-    received: u32,
-    deleted: u32,
 }
 
 /// The times for which a curve has values.
@@ -163,8 +142,13 @@ impl QueueHistory {
     /// The last hour in so many intervals, or less if the history is shorter.
     pub(crate) fn window(&self, now: Millis, intervals: usize) -> Window {
         let step = step_millis();
-        let first = self.0.lock().steps.front().map_or(now, |step| step.at);
-        let hour = step * MAX_STEPS as u64;
+        let first = self
+            .0
+            .lock()
+            .steps
+            .front()
+            .map_or(now, |step| step.first_at);
+        let hour = step * u64::from(MAX_RECORDS);
         let end = Millis((now.0 / step + 1) * step);
         let reach = end.millis_since(first).min(hour);
         let interval = reach.div_ceil(intervals as u64).next_multiple_of(step);
@@ -246,15 +230,39 @@ impl History {
         changed.sort_unstable_by_key(|point| point.number);
         self.points += changed.len();
         let changed = changed.into();
+        self.records += 1;
         self.steps.push_back(Step {
+            records: 1,
+            first_at: at,
             at,
             queue_time,
             standing,
             changed,
         });
-        while self.steps.len() > MAX_STEPS || (self.points > max_points && self.steps.len() > 1) {
+        while self
+            .steps
+            .front()
+            .is_some_and(|it| self.records - it.records >= MAX_RECORDS)
+        {
             self.drop_first();
         }
+        while self.points > max_points && self.steps.len() > 1 {
+            if self.merge_oldest().is_none() {
+                self.drop_first();
+            }
+        }
+    }
+
+    /// Merges the oldest two steps that are of the same minute. `None` if there are none.
+    fn merge_oldest(&mut self) -> Option<()> {
+        let mut old = 1..self.steps.len().saturating_sub(UNMERGED_STEPS);
+        let at = old.find(|at| self.steps[at - 1].can_merge(&self.steps[*at]))?;
+        let later = self.steps.remove(at)?;
+        let step = &mut self.steps[at - 1];
+        self.points -= step.changed.len() + later.changed.len();
+        step.merge(later);
+        self.points += step.changed.len();
+        Some(())
     }
 
     fn drop_first(&mut self) {
@@ -262,6 +270,7 @@ impl History {
             return;
         };
         self.points -= step.changed.len();
+        self.records -= step.records;
         self.is_cut = true;
         for point in step.changed {
             if point.holds == Holds::default() {
@@ -288,11 +297,14 @@ impl History {
             return curves;
         };
         let mut visible = self.before.get(&known.number).map_or(0, |it| it.visible);
-        for step in &self.steps {
-            let point = step.point(known.number);
+        for (at, point) in self
+            .steps
+            .iter()
+            .flat_map(|it| it.records_of(known.number, step_millis()))
+        {
             visible = point.map_or(visible, |point| point.holds.visible);
             // A step tells of the time before it.
-            let since = step.at.0.checked_sub(window.from_millis + 1);
+            let since = at.0.checked_sub(window.from_millis + 1);
             let index = since.map(|since| since / window.interval_millis.max(1));
             let index = index.and_then(|index| usize::try_from(index).ok());
             let Some(index) = index.filter(|index| *index < intervals) else {
@@ -316,8 +328,7 @@ impl History {
             .unwrap_or_default();
         let mut periods = BTreeMap::new();
         for step in &self.steps {
-            // A step tells of the time before it.
-            let start = step.at.0.saturating_sub(1) / 1000 / seconds * seconds;
+            let start = period_of(step.at, seconds);
             let first_term = step.standing.first_term;
             let period: &mut Period = periods.entry(start).or_insert_with(|| Period {
                 standing: Standing {
@@ -326,12 +337,7 @@ impl History {
                 },
                 ..Period::default()
             });
-            let led_terms = &period.standing.led_terms | &step.standing.led_terms;
-            period.standing = Standing {
-                first_term: period.standing.first_term,
-                led_terms,
-                ..step.standing.clone()
-            };
+            period.standing.extend(&step.standing);
             period.until = step.at.0;
             if let Some(point) = known.and_then(|it| step.point(it.number)) {
                 holds = point.holds;
@@ -354,6 +360,17 @@ impl History {
         if self.is_cut {
             periods.pop_first();
         }
+        for step in &self.steps {
+            let (first, last) = (
+                period_of(step.first_at, seconds),
+                period_of(step.at, seconds),
+            );
+            // It is unknown in which of these periods the messages of a merged step have passed.
+            if first != last {
+                periods.remove(&first);
+                periods.remove(&last);
+            }
+        }
         periods
     }
 
@@ -373,13 +390,6 @@ impl History {
             received: rate(|point| point.received),
             deleted: rate(|point| point.deleted),
         }
-    }
-}
-
-impl Step {
-    fn point(&self, number: u32) -> Option<&Point> {
-        let at = self.changed.binary_search_by_key(&number, |it| it.number);
-        self.changed.get(at.ok()?)
     }
 }
 

@@ -22,6 +22,17 @@ pub(crate) struct Standing {
     pub(crate) applied: u64,
 }
 
+impl Standing {
+    /// Includes the time until a later record.
+    pub(super) fn extend(&mut self, later: &Standing) {
+        *self = Standing {
+            first_term: self.first_term,
+            led_terms: &self.led_terms | &later.led_terms,
+            ..*later
+        };
+    }
+}
+
 /// One period on one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Period {

@@ -107,3 +107,42 @@ fn default_time_window_covers_the_recorded_history() {
     let later = queue_history.window(step(10_000), 60);
     assert_eq!(later.interval_millis, 60_000);
 }
+
+#[test]
+fn seven_thousand_busy_queues_keep_an_hour_of_exact_minutes() {
+    let (share, queue) = (2 * MAX_POINTS / 7_000, &queue_key("a"));
+    let (mut merged, mut exact) = (History::default(), History::default());
+    for number in 1..=1_001 {
+        let mut moment = moment(number);
+        moment.standing.first_term = Some(number - 1);
+        moment.standing.last_term = number;
+        moment.standing.led_terms.insert(number);
+        let queues = [reading("a", number, 3 * number), reading("b", 0, number)];
+        merged.record(moment.clone(), &queues, share);
+        exact.record(moment, &queues, MAX_POINTS);
+        assert!(
+            merged
+                .steps
+                .iter()
+                .map(|it| it.changed.len())
+                .sum::<usize>()
+                <= share
+        );
+    }
+    assert_eq!(merged.periods(queue, 60).len(), 60);
+    assert_eq!(merged.periods(queue, 60), exact.periods(queue, 60));
+    for seconds in [5, 10, 20, 30] {
+        let (few, all) = (
+            merged.periods(queue, seconds),
+            exact.periods(queue, seconds),
+        );
+        assert!(few.len() as u64 >= 60 / seconds);
+        assert!(few.iter().all(|(start, period)| all[start] == *period));
+    }
+    let window = Window {
+        from_millis: step(300).0,
+        interval_millis: step_millis(),
+        intervals: 700,
+    };
+    assert_eq!(merged.curves(queue, window).sent, [3; 700]);
+}

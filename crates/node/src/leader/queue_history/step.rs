@@ -1,0 +1,98 @@
+//! One record of all queues that have changed, or several records of the same minute that were merged to save memory.
+
+use zonemq_queue::time::Millis;
+
+use crate::leader::queue_samples::Standing;
+
+/// The usual period of CloudWatch, whose samples stay exact.
+const MERGED_SECONDS: u64 = 60;
+
+#[derive(Debug)]
+pub(super) struct Step {
+    pub(super) records: u32,
+    /// The times of its first and last record.
+    pub(super) first_at: Millis,
+    pub(super) at: Millis,
+    pub(super) queue_time: Millis,
+    pub(super) standing: Standing,
+    /// Queues that have changed, ordered by their number.
+    pub(super) changed: Box<[Point]>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Point {
+    pub(super) number: u32,
+    pub(super) holds: Holds,
+    pub(super) sent: u32,
+    pub(super) received: u32,
+    pub(super) deleted: u32,
+}
+
+/// The messages in a queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Holds {
+    pub(super) visible: u32,
+    pub(super) in_flight: u32,
+    pub(super) delayed: u32,
+    /// When the oldest one was sent, in seconds of the queue time; 0 if there is none.
+    pub(super) oldest_sent_at: u32,
+}
+
+/// The start of the period to which a record belongs, in seconds. A record tells of the time before it.
+pub(super) fn period_of(at: Millis, seconds: u64) -> u64 {
+    at.0.saturating_sub(1) / 1000 / seconds * seconds
+}
+
+impl Step {
+    pub(super) fn point(&self, number: u32) -> Option<&Point> {
+        let at = self.changed.binary_search_by_key(&number, |it| it.number);
+        self.changed.get(at.ok()?)
+    }
+
+    /// The records of a queue. Merged ones get equal shares of the messages, so that curves have no gaps or spikes.
+    pub(super) fn records_of(
+        &self,
+        number: u32,
+        step_millis: u64,
+    ) -> impl Iterator<Item = (Millis, Option<Point>)> {
+        let point = self.point(number);
+        (0..self.records).rev().map(move |back| {
+            let share = |all: u32| all / self.records + u32::from(back < all % self.records);
+            let at = self.at.0.saturating_sub(u64::from(back) * step_millis);
+            let point = point.map(|it| Point {
+                sent: share(it.sent),
+                received: share(it.received),
+                deleted: share(it.deleted),
+                ..*it
+            });
+            (Millis(at), point)
+        })
+    }
+
+    pub(super) fn can_merge(&self, later: &Step) -> bool {
+        self.at <= later.first_at
+            && period_of(self.at, MERGED_SECONDS) == period_of(later.at, MERGED_SECONDS)
+    }
+
+    pub(super) fn merge(&mut self, later: Step) {
+        let mut points = std::mem::take(&mut self.changed).into_vec();
+        points.extend(later.changed);
+        // Stable, so the later point of a queue follows the earlier one.
+        points.sort_by_key(|point| point.number);
+        points.dedup_by(|later, point| {
+            let is_same_queue = later.number == point.number;
+            if is_same_queue {
+                point.holds = later.holds;
+                point.sent = point.sent.saturating_add(later.sent);
+                point.received = point.received.saturating_add(later.received);
+                point.deleted = point.deleted.saturating_add(later.deleted);
+            }
+            is_same_queue
+        });
+        // A copy, since an allocator may keep the whole block when it shrinks to half.
+        self.changed = points.as_slice().into();
+        self.records += later.records;
+        self.standing.extend(&later.standing);
+        (self.at, self.queue_time) = (later.at, later.queue_time);
+    }
+}
