@@ -16,6 +16,11 @@ use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
 use crate::leader::queue_samples::{ReplicaPeriods, combine};
 
+/// Each check of a permission is a command in the log. Concurrent ones share an entry.
+const CONCURRENT_CHECKS: usize = 64;
+/// Few, since a peer answers one query after the other, and the last must not time out.
+const CONCURRENT_QUERIES: usize = 8;
+
 /// Why a call fails as a whole.
 enum Refusal {
     Denied(Box<str>),
@@ -130,34 +135,52 @@ impl Asking<'_> {
 
     /// By the name of the queue, and the seconds between its samples.
     async fn samples(&self) -> Result<BTreeMap<(String, u64), Vec<Sample>>, Refusal> {
+        let mut readable = Vec::new();
+        for wanted in Vec::from_iter(self.call.wanted_samples()).chunks(CONCURRENT_CHECKS) {
+            let checked = join_all(wanted.iter().map(|(name, _)| self.may_read(name))).await;
+            for (queue, wanted) in checked.into_iter().zip(wanted) {
+                readable.extend(queue?.map(|queue| (queue, wanted.clone())));
+            }
+        }
         let mut members: Vec<Member> = self.node.member_list.including_leaving();
         members.retain(|member| member.id != self.node.config.id);
         let mut all = BTreeMap::new();
-        for (name, seconds) in self.call.wanted_samples() {
-            if let Some(queue) = self.may_read(&name).await? {
-                let groups = &self.node.groups;
-                let mut replicas = groups.periods_of(&queue, seconds);
-                let query = Inspection::QueuePeriods(queue.clone(), seconds);
-                let answers = members
-                    .iter()
-                    .map(|it| self.node.peer_client.query_peer(it, &query));
-                let mut answers = join_all(answers).await.into_iter();
-                // A silent node would delay each further queue as well.
-                members.retain(|_| {
-                    let answer = answers.next().and_then(Result::ok);
-                    let parsed = answer
-                        .and_then(|json| serde_json::from_str::<Vec<ReplicaPeriods>>(&json).ok());
-                    parsed.map(|parsed| replicas.extend(parsed)).is_some()
-                });
-                let partitions: Vec<u32> = groups
-                    .routes_to_partitions(&queue)
-                    .iter()
-                    .map(|it| it.id.0)
-                    .collect();
-                let home = groups.route_to_queue(&queue).id.0;
-                all.insert((name, seconds), combine(&replicas, home, &partitions));
+        for queues in readable.chunks(CONCURRENT_QUERIES) {
+            let asked = queues
+                .iter()
+                .map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
+            let answers = join_all(asked).await;
+            for ((_, wanted), (samples, silent)) in queues.iter().zip(answers) {
+                // A silent node would delay the further queues as well.
+                members.retain(|member| !silent.contains(&member.id));
+                all.insert(wanted.clone(), samples);
             }
         }
         Ok(all)
+    }
+
+    /// The samples of one queue, and the peers that have not answered.
+    async fn samples_of(
+        &self,
+        queue: &QueueKey,
+        seconds: u64,
+        peers: &[Member],
+    ) -> (Vec<Sample>, Vec<u64>) {
+        let groups = &self.node.groups;
+        let (mut replicas, mut silent) = (groups.periods_of(queue, seconds), Vec::new());
+        let query = Inspection::QueuePeriods(queue.clone(), seconds);
+        let answers = peers
+            .iter()
+            .map(|it| self.node.peer_client.query_peer(it, &query));
+        for (peer, answer) in peers.iter().zip(join_all(answers).await) {
+            match answer.map(|json| serde_json::from_str::<Vec<ReplicaPeriods>>(&json)) {
+                Ok(Ok(periods)) => replicas.extend(periods),
+                _ => silent.push(peer.id),
+            }
+        }
+        let partitions = groups.routes_to_partitions(queue);
+        let partitions: Vec<u32> = partitions.iter().map(|it| it.id.0).collect();
+        let home = groups.route_to_queue(queue).id.0;
+        (combine(&replicas, home, &partitions), silent)
     }
 }

@@ -91,6 +91,31 @@ impl Cluster {
         futures_util::future::join_all(self.nodes.into_iter().map(Node::shutdown)).await;
     }
 
+    /// The response to `GetMetricData`, and the number of entries that the logs of all groups got meanwhile.
+    pub(crate) async fn metric_data(&self, input: Value) -> (Value, u64) {
+        let entries = || -> u64 {
+            let last = |group: usize| {
+                self.nodes
+                    .iter()
+                    .map(|it| it.groups()[group].status().last_log_index)
+                    .max()
+            };
+            (0..self.nodes[0].groups().len()).filter_map(last).sum()
+        };
+        let request = http::Request::post(format!("http://{}/", self.api))
+            .header("content-type", "application/x-amz-json-1.0")
+            .header(
+                "x-amz-target",
+                "GraniteServiceVersion20100801.GetMetricData",
+            );
+        let before = entries();
+        let text = self.signed(request, "monitoring", input.to_string()).await;
+        (
+            serde_json::from_str(&text.unwrap()).unwrap(),
+            entries() - before,
+        )
+    }
+
     pub(crate) fn url(&self, queue: &str) -> String {
         format!("http://{}/{ACCOUNT}/{queue}", self.api)
     }

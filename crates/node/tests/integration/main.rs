@@ -321,3 +321,23 @@ async fn subscription_token_is_accepted_with_a_topic_arn_of_another_queue_group(
     assert!(confirmed.contains(&format!("{topic_arn}:")), "{confirmed}");
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn metrics_of_many_queues_do_not_wait_for_one_commit_each() {
+    let (cluster, mut queries) = (Cluster::start(&[]).await, Vec::new());
+    for name in (0..100).map(|number| format!("q{number}")) {
+        cluster.create(&name, json!({})).await.unwrap();
+        let metric = json!({
+            "Namespace": "AWS/SQS",
+            "MetricName": "ApproximateNumberOfMessagesVisible",
+            "Dimensions": [{"Name": "QueueName", "Value": name}],
+        });
+        let statistic = json!({"Metric": metric, "Period": 60, "Stat": "Maximum"});
+        queries.push(json!({"Id": name, "MetricStat": statistic}));
+    }
+    let input = json!({"MetricDataQueries": queries, "StartTime": 0, "EndTime": 60});
+    let (response, entries) = cluster.metric_data(input).await;
+    assert_eq!(response["MetricDataResults"].as_array().unwrap().len(), 100);
+    assert!(entries < 90, "{entries}");
+    cluster.stop().await;
+}
