@@ -86,6 +86,15 @@ impl MessageEvents {
         }
     }
 
+    /// Frees old events. No new ones replace them on a node that is idle, or leads no longer.
+    pub(super) fn expire(&self, now: Millis) {
+        let mut buffer = self.0.lock();
+        buffer.make_room(now, usize::MAX);
+        if buffer.events.len() < buffer.events.capacity() / 4 {
+            buffer.events.shrink_to_fit();
+        }
+    }
+
     /// What happened to the message with this id.
     pub(crate) fn of(&self, id: MessageId) -> MessageHistory {
         let mut history = MessageHistory::default();
@@ -131,13 +140,18 @@ impl MessageEvent {
 
 impl Buffer {
     fn push(&mut self, event: MessageEvent, most: usize) {
-        let is_old = |first: &MessageEvent| event.at.millis_since(first.at) > RETENTION_MILLIS;
+        self.make_room(event.at, most);
+        self.since.get_or_insert(event.at);
+        self.events.push_back(event);
+    }
+
+    /// Drops old events, and further ones until there are fewer than `most`.
+    fn make_room(&mut self, now: Millis, most: usize) {
+        let is_old = |first: &MessageEvent| now.millis_since(first.at) > RETENTION_MILLIS;
         while self.events.len() >= most || self.events.front().is_some_and(is_old) {
             self.since = self.events.pop_front().map(|event| event.at);
             self.dropped += 1;
         }
-        self.since.get_or_insert(event.at);
-        self.events.push_back(event);
     }
 }
 
@@ -207,5 +221,16 @@ mod tests {
         let events = MessageEvents(Arc::new(Mutex::new(buffer)));
         assert_eq!(events.of(ID).events.len(), 2);
         assert_eq!(events.of(MessageId(1)).events, []);
+    }
+
+    #[test]
+    fn events_are_freed_after_an_hour_without_new_ones() {
+        let (events, queue) = (MessageEvents::default(), Arc::new(queue_key("a")));
+        let sent = (0..100).map(|id| EventKind::Sent(MessageId(id)));
+        events.record(Millis(0), &queue, sent);
+        events.expire(Millis(RETENTION_MILLIS));
+        assert_eq!(events.0.lock().events.len(), 100);
+        events.expire(Millis(RETENTION_MILLIS + 1));
+        assert_eq!(events.0.lock().events.capacity(), 0);
     }
 }

@@ -35,6 +35,7 @@ impl LeaderService {
             lacks_disk_space: Arc::default(),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
+            contracts: self.contracts.for_another_group(),
             send_load: Arc::default(),
             current_in_term: Arc::default(),
             ..self.clone()

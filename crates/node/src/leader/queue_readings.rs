@@ -131,6 +131,9 @@ pub(crate) async fn keep_history(me: u64, leader: Arc<LeaderService>) {
             },
             &read_queues(&leader),
         );
+        leader.message_counters.events.expire(stamp);
+        let exists = |topic: &_| leader.group.read(|it| it.topics().get(topic).is_some());
+        leader.contracts.retain_topics(exists);
     }
 }
 

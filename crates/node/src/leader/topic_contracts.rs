@@ -54,6 +54,23 @@ impl ContractChecker {
         }
     }
 
+    /// A checker with records of its own, since each group knows only its own topics.
+    pub(super) fn for_another_group(&self) -> ContractChecker {
+        ContractChecker {
+            by_topic: Arc::default(),
+            ..self.clone()
+        }
+    }
+
+    /// Drops the records of deleted topics.
+    pub(super) fn retain_topics(&self, exists: impl Fn(&TopicKey) -> bool) {
+        // Unlocked afterwards, since `exists` may wait for an entry.
+        let topics: Vec<TopicKey> = self.by_topic.lock().keys().cloned().collect();
+        for topic in topics.iter().filter(|it| !exists(it)) {
+            self.by_topic.lock().remove(topic);
+        }
+    }
+
     /// Validates messages and records violations. Returns the reason if they must be rejected.
     pub(crate) async fn check(
         &self,
@@ -94,5 +111,23 @@ impl TopicViolations {
         }
         self.last.push_front(Violation { version, mode, why });
         self.last.truncate(MAX_RECORDED);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::testing::topic_key;
+    use zonemq_world::real::RealWorld;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn violations_are_freed_when_their_own_group_has_deleted_the_topic() {
+        let checker = ContractChecker::new(&AnyWorld::new(RealWorld::new()));
+        let records = ["kept", "deleted"].map(|it| (topic_key(it), TopicViolations::default()));
+        checker.by_topic.lock().extend(records);
+        checker.for_another_group().retain_topics(|_| false);
+        checker.retain_topics(|topic| topic.name == "kept");
+        assert!(checker.by_topic.lock().keys().eq([&topic_key("kept")]));
     }
 }
