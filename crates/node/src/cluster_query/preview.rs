@@ -62,7 +62,11 @@ pub(crate) async fn preview_in(
         MessageState::DelayedUntil(_) => query.delayed,
         MessageState::InFlightUntil(_) => query.in_flight,
     };
-    let Some(stored) = group.read(|state| state.preview(queue, is_wanted, MAX_MESSAGES)) else {
+    // A clone, so that no entry waits while millions of delayed messages are skipped.
+    let Some(stored) = group
+        .read(Clone::clone)
+        .preview(queue, is_wanted, MAX_MESSAGES)
+    else {
         return Ok(None);
     };
     let (mut messages, mut states, mut bytes) = (Vec::new(), Vec::new(), 0);
