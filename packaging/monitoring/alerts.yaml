@@ -85,6 +85,31 @@ groups:
           summary: "A message is more than an hour old, in a queue without metrics of its own"
           action: "At most 20,000 queues have metrics of their own. To choose them, request /metrics?queue=NAME. `zonemq top` lists queues with the age of their oldest message."
 
+      - alert: ZonemqMemoryIsFull
+        # While consumers work, refusals begin and end all the time.
+        expr: max by (job) (max_over_time(zonemq_memory_refuses_sends[5m])) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "The cluster {{ $labels.job }} refuses sends to its largest queues, for lack of memory"
+          action: "`zonemq status` names these queues. Consume or purge them, or give the nodes more memory."
+
+      - alert: ZonemqMemoryFillsUp
+        expr: zonemq_memory_used_bytes / zonemq_memory_capacity_bytes >= 0.65
+        labels: { severity: ticket }
+        annotations:
+          summary: >-
+            Messages take {{ $value | humanizePercentage }} of the memory that {{ $labels.instance }} has for them. Largest queues:
+            {{- range printf "topk(5, sum by (queue) (zonemq_queue_messages{instance=%q}))" $labels.instance | query }} {{ .Labels.queue }}{{ end }}
+          action: "From 80%, sends to the largest queues are refused. Consume or purge them, or give the nodes more memory."
+
+      - alert: ZonemqSendsAreThrottled
+        expr: sum by (job) (rate(zonemq_requests_total{outcome=~"RequestThrottled|Throttling"}[5m])) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The cluster {{ $labels.job }} has been throttling sends for 15 minutes"
+          action: "Unless memory is full, clients send more than disks, links or processors can take. Slow them down, or add capacity."
+
       - alert: ZonemqDiskIsFull
         expr: zonemq_disk_free_bytes < zonemq_disk_reserve_bytes
         labels: { severity: page }

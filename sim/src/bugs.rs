@@ -52,6 +52,15 @@ pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
         let detection = detect(bug, args.seeds, |seed, trial| {
             run(&program, &arguments(bug, seed, trial))
         });
+        // A whole search takes long, and may be interrupted.
+        if bar.is_hidden() {
+            let result = if detection.caught.is_some() {
+                "found"
+            } else {
+                "not found"
+            };
+            eprintln!("{}: {result}", bug.as_str());
+        }
         bar.inc(1);
         let mut detections = detections.lock();
         detections.push(detection);
@@ -191,6 +200,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
         Bug::LostEndUnnoticed => "disk-damaged",
+        Bug::MemoryNotLimited | Bug::RefusedAfterAnAttempt => "memory-fills",
+        Bug::OverloadNotRefused => "overload",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
         Bug::IdleGroupKeepsTheLog => "groups quiet-group",

@@ -28,7 +28,7 @@ use crate::software::Layout;
 use crate::time_jumps::TimeJumps;
 use crate::workload::{self, Task};
 use crate::world::{EPOCH, recorder};
-use crate::{application, features, full_disks, limits, signatures, spread, syncs};
+use crate::{application, features, limits, pressure, signatures, spread, syncs};
 
 /// Maximum time in which a cluster without faults must elect a leader and catch up.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -150,6 +150,8 @@ pub(crate) fn run(
         } else {
             QUIET
         },
+        backpressure_until: scenario.run.backpressure.then_some(busy),
+        out_of_memory: None,
         steps: 0,
     };
     let is_set_up = run.set_up()?;
@@ -255,6 +257,9 @@ struct Run {
     progress: Option<Progress>,
     /// A queue is empty if nothing arrives for so long.
     quiet: Duration,
+    /// If backpressure is checked: when the senders stop.
+    backpressure_until: Option<Duration>,
+    out_of_memory: Option<String>,
     steps: u64,
 }
 
@@ -283,6 +288,10 @@ impl Run {
         if self.steps.is_multiple_of(STEPS_BETWEEN_STATE_CHECKS) {
             self.invariants.check_states(&self.cluster);
             self.record_rules();
+            self.out_of_memory = self
+                .out_of_memory
+                .take()
+                .or_else(|| pressure::out_of_memory(&self.cluster));
         }
         for jumps in &mut self.time_jumps {
             jumps.look(&self.cluster, &self.pool.recorder);
@@ -392,7 +401,15 @@ impl Run {
                 .into_iter()
                 .flat_map(|it| it.violations),
         );
-        violations.extend(full_disks::broken(&events, &self.injector.faults));
+        violations.extend(pressure::with_full_disks(&events, &self.injector.faults));
+        violations.extend(self.out_of_memory.take());
+        if let Some(until) = self.backpressure_until {
+            violations.extend(pressure::with_backpressure(
+                &events,
+                &self.injector.faults,
+                until,
+            ));
+        }
         self.invariants.check_states(&self.cluster);
         violations.splice(0..0, panics().iter().map(|panic| format!("panic: {panic}")));
         violations.splice(0..0, self.injector.violations.drain(..));

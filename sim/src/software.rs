@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use zonemq_node::{
     Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
-    FolderMark, LinkKey, Marking, Member, Node, NodeConfig, PlainHttp, Progress, RulesVersion,
-    StartError, TopicSignatures,
+    FolderMark, LinkKey, Marking, Member, MemoryBudget, Node, NodeConfig, PlainHttp, Progress,
+    RulesVersion, StartError, TopicSignatures,
 };
 use zonemq_raft::Group;
 use zonemq_scenario::Store;
@@ -198,6 +198,11 @@ impl From<Store> for Layout {
     }
 }
 
+pub(crate) fn memory_budget(store: Store, host: &Host) -> MemoryBudget {
+    let own = store.first_node_memory_bytes.filter(|_| host.id == 1);
+    MemoryBudget(own.unwrap_or(store.memory_bytes))
+}
+
 /// The configuration of one of the first nodes.
 pub(crate) fn node_config(
     host: &Host,
@@ -227,6 +232,7 @@ pub(crate) fn node_config(
         },
         // With queue groups, each node has connections to all others.
         open_files: if queue_groups > 0 { 512 } else { 128 },
+        memory_budget: memory_budget(store, host),
         scrub_pause: Duration::from_millis(store.scrub_pause_millis),
         progress: Progress::default(),
         compare_every: 100,

@@ -16,6 +16,7 @@ use crate::case::Calls;
 use crate::cluster::{ClientHost, Cluster};
 use crate::coverage::Coverage;
 use crate::joining::post_as_operator;
+use crate::pressure;
 use crate::software::REQUEST_TIMEOUT;
 use crate::world::{self, SimNetwork, SimRandom};
 
@@ -128,6 +129,9 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
     for event in events {
         let end = match event.kind {
             EventKind::Ok { .. } => "client: calls answered",
+            EventKind::Failed { ref code, .. } if pressure::is_throttling(code) => {
+                "client: calls throttled"
+            }
             EventKind::Failed { .. } => "client: calls failed",
             EventKind::Unknown { .. } => "client: calls without a known result",
             EventKind::Invoke { .. }

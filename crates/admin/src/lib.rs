@@ -2,6 +2,7 @@
 //! predicted impact of faults. The server, the console and the command line share all of it.
 
 pub mod diagnosis;
+pub mod memory;
 pub mod messages;
 pub mod prediction;
 pub mod responses;

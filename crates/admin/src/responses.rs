@@ -16,6 +16,8 @@ pub use zonemq_queue::spread::ChangeKind;
 use zonemq_queue::spread::Spreading;
 pub use zonemq_recording::Role;
 
+use crate::memory::MemoryUse;
+
 /// The number of queue groups that `/admin/scale` creates unless it is told another.
 pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
 
@@ -66,6 +68,7 @@ pub struct Status {
     pub full_disks: Vec<u64>,
     /// Whether the leader rejects sends because of full disks.
     pub refuses_sends: Option<bool>,
+    pub memory: Option<MemoryUse>,
     /// Empty unless the cluster has queue groups. The fields above are about its own group.
     #[serde(default)]
     pub queue_groups: Vec<QueueGroupStatus>,
@@ -107,6 +110,9 @@ pub struct Status {
 impl Status {
     /// Removes what must not be on a public path.
     pub fn hide_queue_names(&mut self) {
+        if let Some(memory) = &mut self.memory {
+            memory.largest_queues.clear();
+        }
         for replica in self.replicas.iter_mut().flatten() {
             replica
                 .contents

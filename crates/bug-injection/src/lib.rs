@@ -59,6 +59,12 @@ bugs! {
     DamageCutOff = "damage-cut-off",
     /// Writes that are missing at the end of the log are taken for a torn write, however many they are.
     LostEndUnnoticed = "lost-end-unnoticed",
+    /// Sends are accepted whatever memory the messages take.
+    MemoryNotLimited = "memory-not-limited",
+    /// Sends wait for the log however long that takes: they time out, and some are stored anyway.
+    OverloadNotRefused = "overload-not-refused",
+    /// A send is reported as refused although an earlier attempt, at another leader, may have stored it.
+    RefusedAfterAnAttempt = "refused-after-an-attempt",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.
     RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.

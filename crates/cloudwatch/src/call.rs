@@ -270,6 +270,7 @@ impl Failure {
             Denial::UnknownKey => (StatusCode::FORBIDDEN, "InvalidClientTokenId"),
             Denial::Signature => (StatusCode::FORBIDDEN, "SignatureDoesNotMatch"),
             Denial::IncompleteSignature => (StatusCode::BAD_REQUEST, "IncompleteSignature"),
+            Denial::Throttled => (StatusCode::BAD_REQUEST, "Throttling"),
             Denial::Undecided => (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable"),
         };
         Failure::new(protocol, status, [code; 2], why)

@@ -1,7 +1,8 @@
 // What is known of the cluster: the latest picture, and what followed from those before it.
 
 export const cluster = {
-  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], diagnosis, description }.
+  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], diagnosis, description,
+  // memory_warnings }.
   picture: null,
   connected: false,
 };

@@ -15,6 +15,7 @@ export const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slic
 export function severity() {
   if (!groups().every(serves)) return "down";
   if (cluster.picture.diagnosis.pending_changes.count > 0) return "degraded";
+  if (cluster.picture.memory_warnings.length > 0) return "degraded";
   return groups().every(({ state }) => state === "available") ? "available" : "degraded";
 }
 
@@ -88,6 +89,8 @@ function causes() {
 export function drawDiagnosis(notice) {
   const { summary, spread_queues: spread, next_steps: steps } = cluster.picture.description;
   const others = [...spread, ...steps];
+  const { memory_warnings: memory } = cluster.picture;
+  if (memory.length > 0) others.unshift(memory.join(" "));
   if (groups().some((group) => serves(group) && !reaches(group.group))) others.push(cutOff());
   if (faults().length > 0)
     others.push(

@@ -11,6 +11,8 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::memory::MemoryUse;
+use zonemq_admin::responses::Status;
 use zonemq_node::{Answer, Inspector, Member};
 
 use crate::viewers::{ClusterViews, Detail, PublishedView};
@@ -66,9 +68,13 @@ impl Responses {
         let statuses = answers
             .values()
             .filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
-        let diagnosis = diagnose(&statuses.collect::<Vec<_>>());
+        let statuses: Vec<Status> = statuses.collect();
+        let memory = statuses
+            .iter()
+            .filter_map(|it| Some((it.id, it.memory.as_ref()?)));
+        let (diagnosis, memory) = (diagnose(&statuses), json!(MemoryUse::warnings(memory)));
         let (description, diagnosis) = (json!(diagnosis.describe()), json!(diagnosis));
-        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"diagnosis\":{diagnosis},\"description\":{description}}}\n\n").into()
+        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
     }
 }
 

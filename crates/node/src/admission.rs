@@ -26,8 +26,14 @@ impl Admission {
     /// Resolves when the caller may continue, in the order of the calls. Callers must await or drop it: a slot that
     /// was assigned and not taken is missing for all others.
     pub(crate) async fn admitted(&self) {
+        self.admitted_as(1).await;
+    }
+
+    /// The same for a task with the work of so many.
+    pub(crate) async fn admitted_as(&self, tasks: usize) {
+        let slots = u32::try_from(tasks.min(MAX_CONCURRENT)).unwrap_or(1);
         // Never closed.
-        let _slot = self.0.acquire().await;
+        let _slots = self.0.acquire_many(slots).await;
         yield_now().await;
     }
 }

@@ -22,6 +22,7 @@ use crate::config::setup::Setup;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
 use crate::folder_marks::FolderMark;
+use crate::memory_budget::MemoryBudget;
 use crate::tls::authorities::Authorities;
 use crate::tls::certificate::ShownCertificate;
 
@@ -85,6 +86,8 @@ impl NodeConfig {
             scrub_pause: self.scrub_pause,
             compare_every: self.compare_every,
             knows: self.build.knows,
+            request_timeout: self.request_timeout,
+            backlog_bytes: self.memory_budget.backlog_bytes(),
             progress: self.progress.clone(),
         }
     }
@@ -216,6 +219,8 @@ pub struct NodeConfig {
     pub marking: Marking,
     /// Limit of open files of the process, including connections.
     pub open_files: usize,
+    /// The memory that the process may use.
+    pub memory_budget: MemoryBudget,
     /// Reports the progress of the start.
     pub progress: Progress,
     /// Bytes of log between two snapshots.

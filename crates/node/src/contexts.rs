@@ -176,7 +176,7 @@ impl Contexts {
             signer: signer.clone(),
             metrics: metrics.clone(),
             recorder: recorder.clone(),
-            request_bodies: RequestBodies::default(),
+            request_bodies: RequestBodies::new(config.memory_budget.bodies_bytes()),
             body_sums: SharedMd5::default(),
         });
         let inspection = Arc::new(InspectionContext {

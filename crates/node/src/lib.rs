@@ -32,7 +32,7 @@ mod metrics;
 mod placement;
 mod webhooks;
 
-mod full_disks;
+mod full_nodes;
 mod membership;
 mod spread;
 
@@ -54,9 +54,9 @@ mod routing;
 
 mod leader;
 
-mod disk_space;
 mod encryption;
 mod policies;
+mod space;
 
 // Parts that know nothing of groups.
 mod data_folder;
@@ -67,9 +67,11 @@ mod readiness;
 mod config;
 
 mod admission;
+mod body_memory;
 mod errors;
 mod fault_injection;
 mod folder_marks;
+mod memory_budget;
 mod tls;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
@@ -83,6 +85,7 @@ pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use folder_marks::FolderMark;
+pub use memory_budget::MemoryBudget;
 
 pub use config::setup::Attributes;
 pub use config::setup::Definitions;

@@ -19,9 +19,9 @@ use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
 
 use crate::admission::Admission;
+use crate::body_memory::BodyMemory;
 use crate::config::{ClientTls, NodeConfig, log_folder};
 use crate::contexts::Contexts;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
 use crate::endpoints::Endpoints;
@@ -29,7 +29,8 @@ use crate::errors::{NodeFailure, StartError};
 use crate::fault_injection::active_faults::remove_expired;
 use crate::file_descriptors::FileDescriptors;
 use crate::folder_marks::FolderMark;
-use crate::full_disks::coordination::exchange_reports;
+use crate::full_nodes::coordination::exchange_reports;
+use crate::full_nodes::memory_check;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::{LocalhostListener, listen};
 use crate::http::server;
@@ -62,6 +63,7 @@ use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::secrets::cluster_secrets;
 use crate::slow_zones::{leaders, measurements};
+use crate::space::disk::DiskMonitor;
 use crate::spread::{readings, repair};
 use crate::startup::Startup;
 use crate::status::context::StatusContext;
@@ -199,6 +201,7 @@ impl Node {
             move_task_started: Arc::default(),
             disk_monitor: disk_monitor.clone(),
             lacks_disk_space: Arc::default(),
+            memory: Arc::default(),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
             partition_readings: PartitionReadings::default(),
@@ -219,8 +222,14 @@ impl Node {
         }
         let (folder, weak) = (config.data.clone(), Arc::downgrade(&groups));
         let replicas = move || Some(replicas_of(&*weak.upgrade()?));
-        let watching =
-            disk_monitor.watch(&world, wal.clone(), folder, config.segment_bytes, replicas);
+        let watching = disk_monitor.watch(
+            &world,
+            wal.clone(),
+            folder,
+            config.segment_bytes,
+            service.memory.clone(),
+            replicas,
+        );
         watching.map_err(StartError::Thread)?;
         let (leave, leaving) = watch::channel(false);
         let reports = Arc::new(Reports::new(config.id, groups.clone(), leaving));
@@ -233,7 +242,7 @@ impl Node {
             reports.clone(),
             forwarded,
         ));
-        background.spawn(exchange_reports(config.id, &cluster, &peers, &disk_monitor));
+        background.spawn(exchange_reports(service.clone(), peers.clone()));
         let most = file_descriptors.peers;
         let peer_server =
             PeerServer::start::<AnyWorld>(peer_listener, &host, passed_on, inspect, most);
@@ -253,7 +262,9 @@ impl Node {
             stopping,
             failures: Arc::default(),
             turn: Arc::default(),
+            responses: BodyMemory::new(config.memory_budget.bodies_bytes()),
         };
+        background.spawn(memory_check::run(router.clone(), config.memory_budget));
         let member_list = MemberList::new(&config.members, trust, config.faults.clone());
         let node = Arc::new(Contexts::new(
             &world,

@@ -30,6 +30,7 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
         group,
         request,
         reply,
+        ..
     }) = queries.recv().await
     {
         while running.try_join_next().is_some() {}

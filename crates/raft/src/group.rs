@@ -220,7 +220,7 @@ impl Group {
         };
         let distance = Distance::new(peers.clone(), membership.clone());
         let group = Group {
-            proposer: Proposer::start(world, stamper, distance, applied.clone()),
+            proposer: Proposer::start(world, &config, stamper, distance, applied.clone()),
             contents: store.contents,
             time: store.time.clone(),
             service: GroupService {
@@ -406,6 +406,11 @@ impl Group {
     /// Tells all groups of this node whether space is short. They then keep as little of the log as they can.
     pub fn note_lack_of_space(&self, is_so: bool) {
         self.host.lacks_space.store(is_so, Relaxed);
+    }
+
+    /// Keeps at most so many bytes of durable entries in memory. Returns how many more bytes wait for the disk.
+    pub fn limit_log_cache(&self, bytes: usize) -> usize {
+        self.service.log.limit_tail(bytes)
     }
 
     /// Statistics of the scrub.

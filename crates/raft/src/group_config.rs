@@ -27,6 +27,10 @@ pub struct GroupConfig {
     pub compare_every: u64,
     /// The newest rules that this build knows.
     pub knows: RulesVersion,
+    /// How long callers wait for a reply. Sends that would take much of it because of the load are refused.
+    pub request_timeout: Duration,
+    /// Sends are also refused if so many bytes of requests wait before them.
+    pub backlog_bytes: usize,
     /// Counts the bytes that were read while the group is opened.
     pub progress: Progress,
 }

@@ -63,7 +63,7 @@ pub use transport::identity::NodeIdentity;
 pub use transport::link_security::{LinkKey, LinkKeyError};
 pub use transport::message_trace;
 pub use transport::peer_server::PeerServer;
-pub use transport::peers::Peers;
+pub use transport::peers::{Pause, Peers};
 pub use transport::recent_times::{RecentTimes, TimeRange};
 pub use transport::rpc_client::RpcError;
 pub use transport::rpc_server::{ForwardedRequest, ReplyTo};

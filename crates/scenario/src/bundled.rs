@@ -14,5 +14,6 @@ pub const BUNDLED: &[(&str, &str)] = files! {
     "far-apart" "lost-response" "failing-disks" "sync-calls" "bit-rot" "disk-replaced" "disks-fill"
     "disk-rolled-back" "node-replaced" "two-changes" "joined-and-restarted" "learner-behind" "three-to-five"
     "addresses-changed" "old-addresses" "slow-leader" "stalled" "lossy" "leader-clock-ahead" "clocks"
-    "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-synced" "swarm"
+    "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-synced" "memory-fills" "small-node"
+    "overload" "swarm"
 };

@@ -124,6 +124,10 @@ pub struct Store {
     pub snapshot_log_bytes: u64,
     /// Pause between two scrubs.
     pub scrub_pause_millis: u64,
+    /// The memory budget of each node.
+    pub memory_bytes: u64,
+    /// Another one for n1.
+    pub first_node_memory_bytes: Option<u64>,
 }
 
 impl Default for Store {
@@ -132,6 +136,8 @@ impl Default for Store {
             segment_bytes: 64 << 10,
             snapshot_log_bytes: 128 << 10,
             scrub_pause_millis: 5_000,
+            memory_bytes: 1 << 40,
+            first_node_memory_bytes: None,
         }
     }
 }
@@ -148,6 +154,8 @@ pub struct RunLength {
     pub surprises: bool,
     /// Whether a simulation must also make progress whenever it can.
     pub progress: bool,
+    /// Whether a simulation must also serve or refuse each call in time, while memory or throttled disks are the limit.
+    pub backpressure: bool,
 }
 
 impl Default for RunLength {
@@ -156,6 +164,7 @@ impl Default for RunLength {
             seconds: Duration::from_secs(20),
             surprises: true,
             progress: false,
+            backpressure: false,
         }
     }
 }

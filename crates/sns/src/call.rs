@@ -195,6 +195,7 @@ impl Failure {
             Denial::UnknownKey => Kind::InvalidClientTokenId,
             Denial::Signature => Kind::SignatureDoesNotMatch,
             Denial::IncompleteSignature => Kind::IncompleteSignature,
+            Denial::Throttled => Kind::Throttling,
             Denial::Undecided => Kind::ServiceUnavailable,
         };
         Failure {

@@ -39,6 +39,7 @@ pub(crate) enum Kind {
     SignatureDoesNotMatch,
     SubscriptionLimitExceeded,
     TagLimitExceeded,
+    Throttling,
     TooManyEntriesInBatchRequest,
     TopicLimitExceeded,
     ValidationError,
@@ -88,6 +89,7 @@ impl Error {
             Kind::ServiceUnavailable => "ServiceUnavailable",
             Kind::SignatureDoesNotMatch => "SignatureDoesNotMatch",
             Kind::SubscriptionLimitExceeded => "SubscriptionLimitExceeded",
+            Kind::Throttling => "Throttling",
             Kind::TagLimitExceeded => "TagLimitExceeded",
             Kind::TooManyEntriesInBatchRequest => "TooManyEntriesInBatchRequest",
             Kind::TopicLimitExceeded => "TopicLimitExceeded",
@@ -120,6 +122,11 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
         CommandError::StorageFull => Error::new(
             Kind::ServiceUnavailable,
             "The cluster's disks are full. Messages can still be received and deleted. Publishing works again once there is space.",
+        ),
+        // Not `Throttled` of the API's model, which boto3 does not retry in its standard mode.
+        CommandError::Overloaded | CommandError::MemoryFull => Error::new(
+            Kind::Throttling,
+            format!("Nothing was published, because {error}. Try again later."),
         ),
         CommandError::ChannelFull => Error::new(
             Kind::ServiceUnavailable,

@@ -210,6 +210,8 @@ pub enum Denial {
     IncompleteSignature,
     /// The permission cannot be checked at the moment.
     Undecided,
+    /// The server has too many open requests.
+    Throttled,
 }
 
 /// Why the body of a request was not read.
@@ -241,6 +243,7 @@ impl Failure {
             Denial::UnknownKey => ErrorCode::InvalidClientTokenId,
             Denial::Signature => ErrorCode::SignatureDoesNotMatch,
             Denial::IncompleteSignature => ErrorCode::IncompleteSignature,
+            Denial::Throttled => ErrorCode::RequestThrottled,
             Denial::Undecided => ErrorCode::ServiceUnavailable,
         };
         Failure::of(Protocol::of(request), Error::new(code, why))

@@ -40,6 +40,7 @@ pub(crate) enum ErrorCode {
     QueueDoesNotExist,
     QueueNameExists,
     ReceiptHandleIsInvalid,
+    RequestThrottled,
     RequestTimeout,
     RequestTooLarge,
     ResourceNotFound,
@@ -93,6 +94,7 @@ impl ErrorCode {
             ErrorCode::QueueDoesNotExist => (MODEL, "QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue", BAD_REQUEST),
             ErrorCode::QueueNameExists => (MODEL, "QueueNameExists", "QueueAlreadyExists", BAD_REQUEST),
             ErrorCode::ReceiptHandleIsInvalid => (MODEL, "ReceiptHandleIsInvalid", "ReceiptHandleIsInvalid", NOT_FOUND),
+            ErrorCode::RequestThrottled => (MODEL, "RequestThrottled", "RequestThrottled", FORBIDDEN),
             ErrorCode::RequestTimeout => (FRAMEWORK, "RequestTimeoutException", "RequestTimeout", StatusCode::REQUEST_TIMEOUT),
             ErrorCode::RequestTooLarge => (FRAMEWORK, "RequestEntityTooLargeException", "RequestEntityTooLarge", StatusCode::PAYLOAD_TOO_LARGE),
             ErrorCode::ResourceNotFound => (MODEL, "ResourceNotFoundException", "ResourceNotFoundException", NOT_FOUND),
@@ -132,6 +134,13 @@ impl Error {
             code,
             message: message.into(),
         }
+    }
+
+    fn throttled(why: &CommandError) -> Error {
+        Error::new(
+            ErrorCode::RequestThrottled,
+            format!("Nothing was stored, because {why}. Try again later."),
+        )
     }
 
     pub(crate) fn missing(parameter: &str) -> Error {
@@ -379,6 +388,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         }
         CommandError::MoveTaskHasEnded => invalid("Only active tasks can be cancelled."),
         CommandError::StorageFull => Error::service_unavailable(DISK_IS_FULL),
+        CommandError::Overloaded | CommandError::MemoryFull => Error::throttled(&error),
         CommandError::ChannelFull => Error::service_unavailable(
             "Nothing was changed, because too many messages are waiting for a partition of the queue whose nodes are unavailable or out of disk space. Try again later.",
         ),

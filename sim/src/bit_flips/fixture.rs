@@ -34,6 +34,8 @@ const STORE: Store = Store {
     segment_bytes: 18 << 10,
     snapshot_log_bytes: 2 << 10,
     scrub_pause_millis: 1_000,
+    memory_bytes: 1 << 30,
+    first_node_memory_bytes: None,
 };
 
 /// The state of the simulation.

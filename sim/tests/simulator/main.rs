@@ -360,6 +360,8 @@ fn injected_bugs_are_detected() {
             "empty-node-votes",
             "older-disk-unnoticed",
             "lost-end-unnoticed",
+            "memory-not-limited",
+            "overload-not-refused",
             "stamp-without-bound",
             "rule-without-gate",
             "raised-by-majority",

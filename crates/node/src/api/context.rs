@@ -10,7 +10,6 @@ use zonemq_world::AnyWorld;
 use crate::access::authentication::Authenticator;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
 use crate::member_list::MemberList;
@@ -19,6 +18,7 @@ use crate::readiness::Readiness;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
+use crate::space::disk::DiskMonitor;
 
 #[derive(Debug)]
 pub(crate) struct ApiContext {

@@ -20,6 +20,7 @@ use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
+use crate::body_memory::Reservation;
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::request_body::discard;
 use crate::policies::condition_keys::with_headers;
@@ -60,8 +61,8 @@ pub(crate) async fn handle(
         allow_origin(origin.clone(), answer.headers_mut());
         return answer;
     }
-    let mut queue = None;
-    let (operation, mut response) = match read(node, caller, request).await {
+    let (mut queue, mut reserved) = (None, None);
+    let (operation, mut response) = match read(node, caller, request, &mut reserved).await {
         Ok(decoded) => {
             let call = &decoded.call;
             queue = call
@@ -99,7 +100,7 @@ pub(crate) async fn handle(
     if let Some(origin) = origin {
         allow_origin(origin, response.headers_mut());
     }
-    response
+    response.map(|body| node.router.responses.count(body))
 }
 
 /// Decodes a request and identifies its caller. The headers are dropped here: thousands of receivers may wait, and do
@@ -108,10 +109,11 @@ async fn read(
     node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
+    reserved: &mut Option<Reservation>,
 ) -> Result<Decoded, (Failure, Option<Box<Unserved>>)> {
     let (head, body) = request.into_parts();
     let mut request = Request::from_parts(head, Bytes::new());
-    let identity = identify(node, caller, &mut request, body).await;
+    let identity = identify(node, caller, &mut request, body, reserved).await;
     // A rejected request may not have been read.
     let may_forward = identity.is_ok() && node.config.other_services.is_some();
     let decoded = identity.and_then(|identity| {
@@ -140,6 +142,7 @@ async fn identify(
     caller: IpAddr,
     request: &mut Request<Bytes>,
     body: Incoming,
+    reserved: &mut Option<Reservation>,
 ) -> Result<Identity, Failure> {
     let caller_claim = match rejection(node, caller, request) {
         None => {
@@ -158,13 +161,8 @@ async fn identify(
             return Err(Failure::denied(request, denied));
         }
     };
-    match node.request_bodies.read(body).await {
-        Ok(body) => *request.body_mut() = body,
-        Err(why) => {
-            let failure = zonemq_sqs::Failure::unreadable(request, why);
-            return Err(Failure::Queues(failure));
-        }
-    }
+    let read = node.request_bodies.read(body).await;
+    (*request.body_mut(), *reserved) = read.map_err(|why| Failure::not_read(request, why))?;
     let identity = node.authenticator.verify(caller_claim, request);
     identity.map_err(|denied| Failure::denied(request, denied))
 }

@@ -12,6 +12,7 @@ use zonemq_sqs::shared::Signatures;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 
 use crate::access::authentication::Denied;
+use crate::http::request_body::NotRead;
 use crate::policies::new_policy::{NEEDS_NEXT_RULES, NewPolicy};
 use crate::routing::router::Router;
 
@@ -227,6 +228,25 @@ impl Failure {
             Failure::Topics(zonemq_sns::Failure::denied(denial, &why))
         } else {
             Failure::Queues(zonemq_sqs::Failure::denied(request, denial, &why))
+        }
+    }
+
+    /// Rejects a request whose body was not read.
+    pub(crate) fn not_read(request: &Request<Bytes>, why: NotRead) -> Failure {
+        match why {
+            NotRead::Unreadable(why) => {
+                Failure::Queues(zonemq_sqs::Failure::unreadable(request, why))
+            }
+            NotRead::NoMemory => {
+                let why = "Nothing was stored, because too many large requests are open. Try again later.".to_owned();
+                Failure::denied(
+                    request,
+                    Denied {
+                        denial: Denial::Throttled,
+                        why,
+                    },
+                )
+            }
         }
     }
 

@@ -16,8 +16,7 @@ use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::refusal::Refusal;
 use crate::http::url_query::{message_id, text_in};
-use crate::status::node_status::status_with_replicas;
-use crate::status::replicas::QueueNames;
+use crate::status::node_status::peer_status;
 
 /// The answer to a query that has come over the link.
 pub(crate) async fn answer_to_peer(node: &InspectionContext, request: &[u8]) -> Option<String> {
@@ -45,9 +44,7 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
         Inspection::Topics => {
             serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
         }
-        Inspection::Status => {
-            serde_json::to_string(&status_with_replicas(&node.status, QueueNames::Shown)).ok()
-        }
+        Inspection::Status => serde_json::to_string(&peer_status(&node.status)).ok(),
         Inspection::Recording { millis, group } => {
             serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()
         }

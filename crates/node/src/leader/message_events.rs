@@ -25,6 +25,8 @@ pub(crate) struct MessageEvents(Arc<Mutex<Buffer>>);
 #[derive(Debug, Default)]
 struct Buffer {
     events: VecDeque<MessageEvent>,
+    /// A lower limit than [`MAX_EVENTS`], for lack of memory.
+    limit: Option<usize>,
     /// Events that were dropped before those.
     dropped: usize,
     /// When the first event was recorded that is not dropped, or dropped last.
@@ -80,10 +82,17 @@ impl MessageEvents {
         all: impl IntoIterator<Item = EventKind>,
     ) {
         let mut buffer = self.0.lock();
+        let most = buffer.limit.unwrap_or(MAX_EVENTS);
         for kind in all {
             let queue = Arc::clone(queue);
-            buffer.push(MessageEvent { at, queue, kind }, MAX_EVENTS);
+            buffer.push(MessageEvent { at, queue, kind }, most);
         }
+    }
+
+    /// Keeps only as many further events as fit into these bytes, even after the buffer has doubled.
+    pub(crate) fn limit_to(&self, bytes: usize) {
+        let most = (bytes / 2 / size_of::<MessageEvent>()).next_power_of_two();
+        self.0.lock().limit = Some(most.min(MAX_EVENTS));
     }
 
     /// Frees old events. No new ones replace them on a node that is idle, or leads no longer.

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 use zonemq_queue::command::{Command, Request};
@@ -74,6 +76,7 @@ impl Session {
         Ticket {
             session: self.clone(),
             sequence,
+            attempts: AtomicU32::new(0),
         }
     }
 }
@@ -108,11 +111,18 @@ impl Drop for LoneTicket {
 pub(crate) struct Ticket {
     session: Arc<Session>,
     sequence: u64,
+    attempts: AtomicU32,
 }
 
 impl Ticket {
+    /// Whether there was an attempt before the latest one, which may take effect whatever the latest reply is.
+    pub(crate) fn was_repeated(&self) -> bool {
+        self.attempts.load(Relaxed) > 1
+    }
+
     /// The request to propose. Retries have the same id.
     pub(crate) fn request(&self, command: Command) -> Box<Request> {
+        self.attempts.fetch_add(1, Relaxed);
         let numbers = self.session.numbers.lock();
         Box::new(Request {
             id: RequestId {

@@ -26,10 +26,11 @@ use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
 use crate::admission::Admission;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::message_bodies::Encryption;
 use crate::policies::authorizer::{Authorizer, States};
 use crate::policies::new_policy::NewPolicy;
+use crate::space::disk::DiskMonitor;
+use crate::space::memory::MemoryMonitor;
 
 /// Serves requests for one Raft group while this node leads.
 #[derive(Clone, Debug)]
@@ -45,6 +46,7 @@ pub(crate) struct LeaderService {
     pub(crate) disk_monitor: DiskMonitor,
     /// Whether too few voters of this queue group have free space.
     pub(crate) lacks_disk_space: Arc<AtomicBool>,
+    pub(crate) memory: Arc<MemoryMonitor>,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
     pub(crate) partition_readings: PartitionReadings,
@@ -296,6 +298,11 @@ impl LeaderService {
                 if self.refuses_sends() =>
             {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
+            }
+            _ if self.memory.refuses(&request, &self.group) => {
+                // A deposed leader does not know of a purge.
+                self.confirm_leadership().await?;
+                Ok(LeaderReply::Done(Err(CommandError::MemoryFull)))
             }
             Command::SendMessages { .. } => {
                 self.propose_encrypted(request).await.map(LeaderReply::Done)

@@ -2,6 +2,7 @@
 
 pub(crate) mod endpoint;
 mod gauge;
+mod memory;
 mod named_queues;
 mod process;
 mod queues;

@@ -22,6 +22,7 @@ use zonemq_wal::Stats;
 use zonemq_world::Usage;
 
 use super::gauge::{gauge_value, metric, metric_in};
+use super::memory::MemoryMetrics;
 use super::named_queues::NamedQueues;
 use super::process::ProcessMetrics;
 use super::queues::QueueMetrics;
@@ -83,6 +84,7 @@ pub(crate) struct Metrics {
     disk_reserve: Gauge,
     active_faults: Gauge,
     clock_offset: Gauge<f64, AtomicU64>,
+    memory: MemoryMetrics,
     queues: QueueMetrics,
     process: ProcessMetrics,
     pub(super) scrapes: ScrapeLimiter,
@@ -136,6 +138,7 @@ impl Metrics {
                 "Reserved disk space: with less free space, sends are rejected",
             ),
             active_faults: metric(registry, "active_faults", "Active injected faults"),
+            memory: MemoryMetrics::new(registry),
             queues: QueueMetrics::new(registry),
             clock_offset: metric_in(
                 Unit::Seconds,
@@ -267,6 +270,7 @@ impl Metrics {
         self.disk_free.set(gauge_value(disk.free_bytes()));
         let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
+        self.memory.read(&groups.of_cluster().memory.own.lock());
         self.active_faults.set(gauge_value(active_faults as u64));
         // Each group has a time of its own.
         let offsets = groups

@@ -99,7 +99,10 @@ fn add_answer_of_groups(to: &mut Samples<Json>, query: &GroupQuery) {
 
 fn add_answer_of_node(to: &mut Samples<Json>, query: &Inspection) {
     match query {
-        Inspection::Status => answer!(to, status_with_replicas(_, _)),
+        Inspection::Status => {
+            answer!(to, status_with_replicas(_, _));
+            to.add::<crate::space::memory::MemoryReports>("its field memory_reports");
+        }
         Inspection::Recording { .. } => to.add::<OwnRecording>("answer"),
         Inspection::Queue(_) => answer!(to, QueueReport::detailed(_, _).await),
         Inspection::QueueHistory(..) => to.add::<Curves>("answer"),

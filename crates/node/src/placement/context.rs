@@ -9,11 +9,11 @@ use zonemq_world::AnyWorld;
 use crate::access::authentication::Authenticator;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::member_list::MemberList;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::slow_zones::context::SlowZonesContext;
+use crate::space::disk::DiskMonitor;
 use crate::status::context::StatusContext;
 
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::context::PlacementContext;
-use crate::disk_space::monitor::check_pause;
 use crate::routing::reports::REPORTS;
+use crate::space::disk::check_pause;
 
 /// News that comes together is reported together.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);

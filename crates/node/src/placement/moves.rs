@@ -57,6 +57,13 @@ impl Mover<'_> {
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
                 Some((first, Step::Settled)) if first != router.me => {
                     if keeps_up(first)
+                        && !router
+                            .groups
+                            .of_cluster()
+                            .memory
+                            .levels
+                            .borrow()
+                            .is_short(first)
                         && self.slow_zones.may_return(group, first)
                         && self.may_hand_over()
                     {

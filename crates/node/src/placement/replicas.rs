@@ -17,7 +17,7 @@ use zonemq_wal::RecoveredGroup;
 use super::context::PlacementContext;
 use super::group_tasks::WAITING_EVENTS;
 use super::{exchange, group_tasks, key_revision, moves, recovery};
-use crate::full_disks::queue_groups as disk_space;
+use crate::full_nodes::queue_groups as full_nodes;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::{Absence, Route};
 
@@ -109,7 +109,7 @@ impl ReplicaSupervisor {
         group_tasks::start(&node.router, &service, applied, &mut running);
         running.spawn(moves::run(node.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
-        running.spawn(disk_space::run(node.router.clone(), service.clone()));
+        running.spawn(full_nodes::run(node.router.clone(), service.clone()));
         running.spawn(recovery::follow_decisions(node.clone(), group.clone()));
         node.groups.set_replica(route, Some(service));
         let committed = tokio::select! {

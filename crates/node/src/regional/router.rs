@@ -30,6 +30,7 @@ use crate::access::path_permissions::is_own_path;
 use crate::api::forwarding::{Forwarding, is_for_other_service};
 use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
+use crate::body_memory::{BodyMemory, SMALL_BYTES};
 use crate::config::{OtherServices, PlainHttp};
 use crate::errors::StartError;
 use crate::file_descriptors::FileDescriptors;
@@ -41,6 +42,7 @@ use crate::http::refusal::Refusal;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
+use crate::memory_budget::MAX_BODIES_BYTES;
 use crate::tls::certificate::ShownCertificate;
 
 /// The configuration of a [`RegionalRouter`].
@@ -110,7 +112,8 @@ impl RegionalRouter {
             port: address.port(),
             key,
             choice,
-            request_bodies: RequestBodies::default(),
+            request_bodies: RequestBodies::new(MAX_BODIES_BYTES),
+            responses: BodyMemory::new(MAX_BODIES_BYTES),
             traffic: config.traffic,
             other_services: config
                 .other_services
@@ -147,6 +150,7 @@ struct Forwarder {
     key: Option<RouterKey>,
     choice: watch::Receiver<Choice>,
     request_bodies: RequestBodies,
+    responses: BodyMemory,
     traffic: Option<mpsc::Sender<Traffic>>,
     other_services: Option<(OtherServices, OriginCheck)>,
 }
@@ -181,14 +185,17 @@ impl Forwarder {
         }
         let (head, body) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
-        match self.request_bodies.read(body).await {
-            Ok(body) => *request.body_mut() = body,
+        let _reserved = match self.request_bodies.read(body).await {
+            Ok((body, reserved)) => {
+                *request.body_mut() = body;
+                reserved
+            }
             Err(why) => {
-                let failure = zonemq_sqs::Failure::unreadable(&request, why);
-                let response = failure.into_response(&request_id(self.world.random()));
+                let response = Failure::not_read(&request, why)
+                    .into_response(&request_id(self.world.random()));
                 return response.map(Body::from);
             }
-        }
+        };
         let is_own = is_own_path(request.uri().path());
         let pending = match self.traffic.as_ref().filter(|_| !is_own) {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
@@ -237,7 +244,7 @@ impl Forwarder {
         caller.add_to(&mut request, self.key.as_ref());
         let result = tokio::select! {
             biased;
-            result = exchange(&node, connection, request, needed) => result,
+            result = exchange(&node, connection, request, needed, &self.responses) => result,
             () = node.until_left(needed) => Err("it is paused, or cut off".to_owned()),
         };
         result.map_err(|why| {
@@ -276,16 +283,22 @@ async fn exchange(
     mut connection: Connection,
     request: Request<Full<Bytes>>,
     needed: Reach,
+    memory: &BodyMemory,
 ) -> Result<Response<Content>, String> {
     let (head, body) = connection.send(request).await?.into_parts();
     let content = if let Some(length) = body.size_hint().exact() {
+        // Meanwhile the response stays at the node, which makes no further large ones if it has too many.
+        let _reserved = match length {
+            ..=SMALL_BYTES => None,
+            _ => Some(Box::pin(memory.reserve(length)).await),
+        };
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         let whole = connection.read(body, length).await?;
         // After such a response, hyper would send all later requests as HTTP/1.0.
         if head.version != Version::HTTP_10 {
             node.keep(connection);
         }
-        Content::Whole(whole)
+        Content::Whole(memory.count(whole))
     } else {
         let state = (node.clone(), connection, body);
         let parts = stream::unfold(state, move |(node, mut connection, mut body)| async move {

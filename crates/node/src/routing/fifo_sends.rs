@@ -7,7 +7,7 @@ use zonemq_queue::message::{NewMessage, SentMessage};
 
 use super::partitions::{Partitions, pick, split};
 use super::route::Route;
-use super::router::Unavailable;
+use super::router::{Unavailable, has_stored};
 
 /// The result for one message. `IsSpread` means that it has not found its partition yet.
 type Sent = Result<SentMessage, CommandError>;
@@ -57,9 +57,16 @@ impl Partitions<'_> {
         let sends = parts.iter().map(|(owner, positions)| {
             self.send_to_owner(groups.route(*owner), pick(messages, positions))
         });
-        for (reply, positions) in join_all(sends).await.into_iter().zip(parts.values()) {
-            if let Err(error) = fill(&mut each, positions, reply?) {
-                return Ok(Err(error));
+        let replies: Vec<Reply> = join_all(sends)
+            .await
+            .into_iter()
+            .collect::<Result<_, _>>()?;
+        let is_stored_in_part = replies.iter().any(has_stored);
+        for (reply, positions) in replies.into_iter().zip(parts.values()) {
+            match fill(&mut each, positions, reply) {
+                Err(error) if is_stored_in_part => return Unavailable::if_throttled(Err(error)),
+                Err(error) => return Ok(Err(error)),
+                Ok(()) => {}
             }
         }
         Ok(Ok(Outcome::Sent(each)))
@@ -85,9 +92,12 @@ impl Partitions<'_> {
         if passed_on.is_empty() {
             return Ok(Ok(Outcome::Sent(each)));
         }
-        let reply = self
+        let mut reply = self
             .execute(owner, &send(pick(&messages, &passed_on)))
             .await?;
+        if each.iter().any(Result::is_ok) {
+            reply = Unavailable::if_throttled(reply)?;
+        }
         Ok(fill(&mut each, &passed_on, reply).map(|()| Outcome::Sent(each)))
     }
 }

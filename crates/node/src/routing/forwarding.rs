@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::command::CommandError;
 use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
 
 use super::groups::Groups;
@@ -89,6 +90,7 @@ pub(crate) async fn serve(
     mut forwarded: mpsc::Receiver<ForwardedRequest>,
 ) {
     while let Some(ForwardedRequest {
+        from,
         group,
         request,
         mut reply,
@@ -115,11 +117,21 @@ pub(crate) async fn serve(
                     None => answer(&groups, group, &request).await,
                 }
             };
-            let answer = tokio::select! {
+            let mut answer = tokio::select! {
                 answer = answer => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
                 // The other node does not wait any more: a receiver leaves the queue of waiting receivers.
                 () = reply.closed(), if !is_injected(Bug::GoneReceiverWaitsOn) => return,
             };
+            if let ForwardReply::Served(LeaderReply::Done(Err(error))) = &mut answer
+                && error.is_throttling()
+                && !groups.of_cluster().memory.has_report_of(from)
+            {
+                // Earlier releases know only these, and answer 503.
+                *error = match error {
+                    CommandError::MemoryFull => CommandError::StorageFull,
+                    _ => CommandError::RequestAbandoned,
+                };
+            }
             reply.send(codec::encode(&answer).into()).await;
         });
     }

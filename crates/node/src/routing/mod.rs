@@ -14,6 +14,7 @@ mod reach;
 mod recovery_orders;
 mod references;
 pub(crate) mod reports;
+mod response_memory;
 mod retries;
 pub(crate) mod route;
 mod routed_request;

@@ -17,9 +17,9 @@ use zonemq_raft::{GroupId, GroupMembers, codec};
 use super::groups::Groups;
 use super::route::{GroupReport, REPORT_TTL};
 use super::ways::Way;
-use crate::disk_space::decision::FreeSpace;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::leader::service::LeaderService;
+use crate::space::decision::FreeSpace;
+use crate::space::disk::DiskMonitor;
 
 /// Reports are forwarded to this group id, which no group has. The answer is the report of the other node.
 pub(crate) const REPORTS: GroupId = GroupId(u32::MAX);

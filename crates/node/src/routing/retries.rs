@@ -40,6 +40,9 @@ impl Router {
                 // A request is nearly always woken by its reply, and then polls nothing else.
                 biased;
                 result = self.attempt(route, leader, routed) => match result {
+                    Ok(LeaderReply::Done(reply)) if routed.was_repeated() => {
+                        return Unavailable::if_throttled(reply).map(LeaderReply::Done);
+                    }
                     Ok(reply) => return Ok(reply),
                     Err(reason) => {
                         tracing::debug!(%reason, "an attempt failed");

@@ -96,6 +96,15 @@ impl RoutedRequest<'_> {
         }
     }
 
+    /// Whether it is a command that [was repeated](Ticket::was_repeated).
+    pub(super) fn was_repeated(&self) -> bool {
+        matches!(
+            self,
+            RoutedRequest::Execute(.., ticket) | RoutedRequest::ExecutePart(.., ticket) | RoutedRequest::ToPartition(.., ticket)
+                if ticket.was_repeated()
+        )
+    }
+
     /// Whether this is a receiver that waits for messages.
     pub(super) fn waits(&self) -> bool {
         matches!(

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::Spread;
 use zonemq_queue::state::Readiness;
@@ -19,6 +20,7 @@ use super::recovery_orders;
 use super::reports::Reports;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
+use crate::body_memory::BodyMemory;
 use crate::http::refusal::Refusal;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::pace::Pace;
@@ -52,6 +54,19 @@ impl Unavailable {
         Unavailable { reason }
     }
 
+    /// For the reply to a request of which something may be stored already. Throttling would tell the client that
+    /// nothing is.
+    pub(super) fn if_throttled(reply: Reply) -> Result<Reply, Unavailable> {
+        match reply {
+            Err(why) if why.is_throttling() && !is_injected(Bug::RefusedAfterAnAttempt) => {
+                Err(Unavailable::because(&format!(
+                    "The request was not acknowledged, because {why}. An earlier attempt or a part of it may still take effect."
+                )))
+            }
+            reply => Ok(reply),
+        }
+    }
+
     pub(super) fn unexpected(reply: &LeaderReply) -> Unavailable {
         Unavailable::because(&format!(
             "The leader has given an unexpected reply: {reply:?}."
@@ -77,6 +92,8 @@ pub(crate) struct Router {
     pub(crate) failures: Arc<LogThrottle>,
     /// Which partition is tried next, as a fraction of all.
     pub(crate) turn: Arc<AtomicU32>,
+    /// The responses that are being made or written.
+    pub(crate) responses: BodyMemory,
 }
 
 impl Router {
@@ -97,15 +114,29 @@ impl Router {
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let Command::ReceiveMessages {
-            queue, wait_time, ..
+            queue,
+            wait_time,
+            max_messages,
+            ..
         } = command
         else {
             return self.dispatch(command, requester).await;
         };
+        let receive = async {
+            let (most, receive) = (u64::from(*max_messages), || {
+                self.dispatch(command, requester)
+            });
+            match self.large_response(queue, most) {
+                Some(bytes) => {
+                    Box::pin(self.with_response_memory((queue, most), bytes, receive)).await
+                }
+                None => receive().await,
+            }
+        };
         // A receive can take any number of attempts, each with a request timeout of its own.
         tokio::select! {
             biased;
-            reply = self.dispatch(command, requester) => reply,
+            reply = receive => reply,
             () = self.until_overdue(queue, *wait_time) => Err(Unavailable::because(
                 "The receive did not finish within its wait time and the request timeout. Messages that it may have \
                  received become visible again after their visibility timeout. Try again.",
@@ -163,7 +194,13 @@ impl Router {
             };
             match (Spread::told_by(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
-                    return Box::pin(self.execute_spread(command, requester, spread, since)).await;
+                    let again =
+                        Box::pin(self.execute_spread(command, requester, spread, since)).await?;
+                    return if has_stored(&reply) {
+                        Unavailable::if_throttled(again)
+                    } else {
+                        Ok(again)
+                    };
                 }
                 (None, is_in_force)
                     if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) =>
@@ -329,6 +366,11 @@ impl Router {
         let peers = (node != self.me).then_some(&self.peers);
         recovery_orders::give(&self.groups, peers, node, (group, how)).await
     }
+}
+
+/// Whether a send has stored any of its messages.
+pub(super) fn has_stored(reply: &Reply) -> bool {
+    matches!(reply, Ok(Outcome::Sent(each)) if each.iter().any(Result::is_ok))
 }
 
 /// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.

@@ -12,7 +12,7 @@ use zonemq_queue::spread::Spread;
 use super::partitions::{Partitions, done, pick, split};
 use super::preference::Preference;
 use super::route::Route;
-use super::router::{Router, Unavailable};
+use super::router::{Router, Unavailable, has_stored};
 use crate::leader::arrivals::LONGEST_WAIT;
 
 /// The keys of the messages that a command names.
@@ -74,6 +74,7 @@ impl Router {
         let Some(queue) = command.queue() else {
             return Ok(Err(CommandError::QueueDoesNotExist));
         };
+        let mut is_stored_in_part = false;
         loop {
             let partitions = Partitions {
                 router: self,
@@ -91,8 +92,10 @@ impl Router {
             // Only FIFO sends are refused in part, and their accepted messages are duplicates the next time.
             match Spread::told_by(&reply) {
                 Some(newer) => spread = newer,
+                None if is_stored_in_part => return Unavailable::if_throttled(reply),
                 None => return Ok(reply),
             }
+            is_stored_in_part |= has_stored(&reply);
         }
     }
 

@@ -10,8 +10,8 @@ use zonemq_wal::Stats;
 
 use super::context::SlowZonesContext;
 use super::decision::NodeTimes;
-use crate::disk_space::decision::FreeSpace;
 use crate::leader::service::LeaderService;
+use crate::space::decision::FreeSpace;
 
 /// The pause between two measurements while nobody asks for them.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -74,6 +74,12 @@ impl SlowZonesContext {
         let (peers, groups) = (&router.peers, &router.groups);
         let round_trip = |node| Some((node, peers.round_trips(node, |it| it.range(now))?));
         let is_fit = !router.reports.is_leaving()
+            && !groups
+                .of_cluster()
+                .memory
+                .levels
+                .borrow()
+                .is_short(router.me)
             && FreeSpace::from(groups.of_cluster().disk_monitor.disk()) == FreeSpace::Ample;
         let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
         let (sync, scheduling_delay) = {

@@ -8,13 +8,13 @@ use tokio::sync::Semaphore;
 use super::latest_diagnosis::LatestDiagnosis;
 use crate::access::authentication::Authenticator;
 use crate::config::NodeConfig;
-use crate::disk_space::monitor::DiskMonitor;
 use crate::encryption::keyring::Keyring;
 use crate::member_list::MemberList;
 use crate::readiness::Readiness;
 use crate::routing::groups::Groups;
 use crate::routing::router::Router;
 use crate::slow_zones::context::SlowZonesContext;
+use crate::space::disk::DiskMonitor;
 
 #[derive(Debug)]
 pub(crate) struct StatusContext {

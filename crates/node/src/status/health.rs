@@ -8,10 +8,13 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use zonemq_admin::diagnosis::GroupState;
+use zonemq_admin::memory::MemoryUse;
 use zonemq_raft::{CopyState, GroupStatus, Role};
 
 use super::context::StatusContext;
+use super::node_status::memory;
 use super::queue_groups;
+use super::replicas::QueueNames;
 use crate::readiness::FILE_IS_PENDING;
 
 /// Load balancers give up after a second. If a node is silent, the diagnosis is ready for the next check.
@@ -23,7 +26,7 @@ pub(crate) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks, and groups that
+/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks or memory, and groups that
 /// do not serve, are listed in both cases.
 pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     let disk_monitor = &node.disk_monitor;
@@ -42,6 +45,8 @@ pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     } else {
         lines.extend(disk_monitor.full_disks_in_words());
     }
+    let memory = memory(&node, QueueNames::Hidden);
+    lines.extend(MemoryUse::warnings([(node.config.id, &memory)]));
     let missing_key = node.keyring.missing_key(node.config.last_key.as_ref());
     lines.extend(missing_key.map(|key| format!("this node lacks {key}")));
     let refuses_sends = routes

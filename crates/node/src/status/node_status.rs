@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use serde::Serialize;
+use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::{ReplicaCopy, Status, StatusMember};
 use zonemq_raft::{CopyState, Role};
 
@@ -11,6 +13,7 @@ use super::context::StatusContext;
 use super::queue_groups::{lacks_data, queue_groups};
 use super::replicas::{QueueNames, replicas, spread_queues};
 use crate::config::Member;
+use crate::space::memory::MemoryReports;
 
 pub(crate) fn status_of(node: &StatusContext) -> Status {
     let config = &node.config;
@@ -74,6 +77,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         disk: Some(disk_monitor.disk()),
         full_disks: disk_monitor.full_disks(),
         refuses_sends: Some(disk_monitor.are_sends_refused(group.role == Role::Leader)),
+        memory: Some(memory(node, QueueNames::Hidden)),
         queue_groups: queue_groups(node),
         bootstraps_queue_groups: desired.is_bootstrapping(),
         spread: spread_queues(node, QueueNames::Hidden),
@@ -95,7 +99,31 @@ pub(crate) fn status_with_replicas(node: &StatusContext, names: QueueNames) -> S
     Status {
         replicas: Some(replicas(node, names)),
         spread: spread_queues(node, names),
+        memory: Some(memory(node, names)),
         ..status_of(node)
+    }
+}
+
+pub(super) fn memory(node: &StatusContext, names: QueueNames) -> MemoryUse {
+    let mut memory = node.groups.of_cluster().memory.own.lock().clone();
+    if names == QueueNames::Hidden {
+        memory.largest_queues.clear();
+    }
+    memory
+}
+
+/// The status as other nodes get it.
+#[derive(Serialize)]
+pub(crate) struct PeerStatus {
+    #[serde(flatten)]
+    status: Status,
+    memory_reports: MemoryReports,
+}
+
+pub(crate) fn peer_status(node: &StatusContext) -> PeerStatus {
+    PeerStatus {
+        status: status_with_replicas(node, QueueNames::Shown),
+        memory_reports: node.groups.of_cluster().memory.reports.lock().clone(),
     }
 }
 

@@ -238,6 +238,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         marking: zonemq_node::Marking::Background,
         snapshot_log_bytes: 4 << 20,
         open_files: 256,
+        memory_budget: zonemq_node::MemoryBudget(4 << 30),
         scrub_pause: Duration::from_hours(1),
         compare_every: 100,
         build: Build {

@@ -143,6 +143,23 @@ pub enum CommandError {
     /// stored in the log.
     #[error("a partition of the queue has not confirmed the change, which will reach it later")]
     CopiesPending,
+    /// SendMessages, Publish: it would not be committed in time. Returned by the leader, never stored in the log.
+    #[error("more messages are sent than the cluster can store in time")]
+    Overloaded,
+    /// SendMessages, Publish: the nodes have no memory for a queue that would get the message. Returned by the leader,
+    /// never stored in the log.
+    #[error(
+        "the cluster is near its memory budget, and takes no messages for the queues that hold most until some are \
+         deleted (`zonemq status` names these queues)"
+    )]
+    MemoryFull,
+}
+
+impl CommandError {
+    /// Whether the leader has refused messages for now. Clients are told that nothing was stored, and to slow down.
+    pub fn is_throttling(&self) -> bool {
+        matches!(self, CommandError::Overloaded | CommandError::MemoryFull)
+    }
 }
 
 /// Why a KMS key cannot be used. New variants go at the end.

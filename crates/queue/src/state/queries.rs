@@ -50,6 +50,12 @@ impl State {
         partition.map_or(0, |partition| partition.messages.counts().visible)
     }
 
+    /// The likely size of the contents that the next receive from a queue returns.
+    pub fn next_receive_bytes(&self, queue: &QueueKey, max_messages: u64) -> u64 {
+        let partition = self.partitions.find(queue);
+        partition.map_or(0, |it| it.messages.next_receive_bytes(max_messages))
+    }
+
     /// The queue's ReceiveMessageWaitTimeSeconds.
     pub fn receive_wait_time(&self, queue: &QueueKey) -> Option<Seconds> {
         let partition = self.partitions.find(queue).ok()?;

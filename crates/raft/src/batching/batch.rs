@@ -8,7 +8,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Limit, limit};
@@ -16,11 +16,15 @@ use zonemq_queue::command::{Command, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ContentLocation;
 
-use crate::batching::coalescing::Added;
+use crate::batching::capacity::Window;
+use crate::batching::size::Size;
 use crate::types::NodeId;
 
 /// The most requests in one entry.
 const MAX_REQUESTS: usize = 1024;
+/// A batch takes no further request once topics make so many copies of it. Applying them takes some ten milliseconds, in
+/// which no heartbeat is answered. A single request can make twice as many.
+const FULL_COPIES: usize = 5_000;
 /// A batch takes no further request once it is as large as all entries in flight together, within these bounds. So
 /// entries grow when more arrives than can be committed.
 const FULL_BYTES: RangeInclusive<usize> = 320 << 10..=1 << 20;
@@ -60,27 +64,37 @@ pub enum ProposeError {
 }
 
 pub(crate) type ReplySender = oneshot::Sender<Result<Reply<ContentLocation>, ProposeError>>;
-/// A request that waits for the next entry.
-pub(crate) type WaitingRequest = (Box<Request>, ReplySender);
 
-/// A request, and those that must be at the end of its entry.
-pub(crate) struct Proposal {
-    pub(crate) request: WaitingRequest,
-    pub(crate) attached: Vec<Attached>,
+/// A request that waits for its entry.
+#[derive(Debug)]
+pub(crate) struct WaitingRequest {
+    pub(super) request: Box<Request>,
+    pub(super) size: Size,
+    pub(super) reply: ReplySender,
 }
 
-impl From<WaitingRequest> for Proposal {
-    fn from(request: WaitingRequest) -> Proposal {
-        Proposal {
-            request,
-            attached: Vec::new(),
-        }
+impl WaitingRequest {
+    pub(super) fn new(request: Box<Request>, size: Size) -> (WaitingRequest, PendingReply) {
+        let (reply, replied) = oneshot::channel();
+        (
+            WaitingRequest {
+                request,
+                size,
+                reply,
+            },
+            PendingReply(replied),
+        )
+    }
+
+    /// Whether its caller has stopped waiting.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.reply.is_closed()
     }
 }
 
 /// A request that is proposed together with another one: see [`Group::propose_with`](crate::Group::propose_with).
 #[derive(Debug)]
-pub struct Attached(WaitingRequest);
+pub struct Attached(pub(super) WaitingRequest);
 
 /// The reply to an [`Attached`] request: see [`Group::reply`](crate::Group::reply).
 #[derive(Debug)]
@@ -89,24 +103,17 @@ pub struct PendingReply(pub(crate) oneshot::Receiver<Result<Reply<ContentLocatio
 impl Attached {
     /// If the request is dropped without being proposed, its reply is [`ProposeError::Unknown`].
     pub fn new(request: Box<Request>) -> (Attached, PendingReply) {
-        let (reply, replied) = oneshot::channel();
-        (Attached((request, reply)), PendingReply(replied))
+        let size = Size::of(&request.command, |_| 0);
+        let (waiting, reply) = WaitingRequest::new(request, size);
+        (Attached(waiting), reply)
     }
-}
-
-/// The size of one entry, or of several.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Size {
-    requests: usize,
-    bytes: usize,
 }
 
 /// The requests that go into the next entry.
 #[derive(Default)]
 pub(crate) struct PendingBatch {
-    requests: Vec<Request>,
-    replies: Vec<ReplySender>,
-    bytes: usize,
+    requests: Vec<WaitingRequest>,
+    size: Size,
     /// How many of the first requests were postponed by an entry for consumers.
     postponed: usize,
     /// Receives for the messages of this entry. They come last, so that each finds as many as there are.
@@ -114,29 +121,28 @@ pub(crate) struct PendingBatch {
 }
 
 impl PendingBatch {
-    pub(crate) fn add(&mut self, proposal: impl Into<Proposal>) {
-        let Proposal {
-            request: (request, reply),
-            attached,
-        } = proposal.into();
-        self.push(*request, reply);
+    pub(crate) fn push(&mut self, request: WaitingRequest) {
+        self.size += request.size;
+        self.requests.push(request);
+    }
+
+    /// Adds requests that must be at the end of the entry.
+    pub(crate) fn attach(&mut self, attached: Vec<Attached>) {
         if !attached.is_empty() {
             self.attached.extend(attached);
         }
     }
 
-    /// All requests of the entry, and where their replies go.
-    pub(crate) fn into_entry(mut self) -> (Vec<Request>, Vec<ReplySender>) {
-        for Attached((request, reply)) in std::mem::take(&mut self.attached) {
-            self.push(*request, reply);
+    /// The requests whose callers still wait, where their replies go, and their size without the attached ones.
+    pub(crate) fn into_entry(mut self) -> (Vec<Request>, Vec<ReplySender>, Size) {
+        for gone in self.requests.extract_if(.., |it| it.is_abandoned()) {
+            self.size -= gone.size;
         }
-        (self.requests, self.replies)
-    }
-
-    fn push(&mut self, request: Request, reply: ReplySender) {
-        self.bytes += weight(&request);
-        self.requests.push(request);
-        self.replies.push(reply);
+        self.attached.retain(|it| !it.0.is_abandoned());
+        let attached = self.attached.into_iter().map(|it| it.0);
+        let all = self.requests.into_iter().chain(attached);
+        let (requests, replies) = all.map(|it| (*it.request, it.reply)).unzip();
+        (requests, replies, self.size)
     }
 
     /// Takes the requests for the next entry. Where consumers send at least as many requests as producers, sends to a
@@ -147,7 +153,7 @@ impl PendingBatch {
         visible_messages: impl Fn(&QueueKey) -> u64,
     ) -> PendingBatch {
         let all = std::mem::take(self);
-        let consumers = all.requests.iter().filter(|request| consumes(request));
+        let consumers = all.requests.iter().filter(|it| consumes(&it.request));
         if 2 * consumers.count() < all.requests.len() - all.postponed {
             return all;
         }
@@ -155,9 +161,8 @@ impl PendingBatch {
             attached: all.attached,
             ..PendingBatch::default()
         };
-        let requests = all.requests.into_iter().zip(all.replies).enumerate();
-        for (index, (request, reply)) in requests {
-            let is_postponed = match &request.command {
+        for (index, waiting) in all.requests.into_iter().enumerate() {
+            let is_postponed = match &waiting.request.command {
                 Command::SendMessages { queue, .. } => {
                     index >= all.postponed && visible_messages(queue) >= LONG_QUEUE_MESSAGES
                 }
@@ -168,42 +173,14 @@ impl PendingBatch {
             } else {
                 &mut next_entry
             };
-            entry.push(request, reply);
+            entry.push(waiting);
         }
         self.postponed = self.requests.len();
         next_entry
     }
 
-    /// Adds waiting requests until the batch is full.
-    pub(crate) fn add_waiting(
-        &mut self,
-        waiting: &mut mpsc::Receiver<impl Into<Proposal>>,
-        beside: &InFlight,
-    ) -> Added {
-        let before = self.requests.len();
-        while !self.is_full(beside) {
-            match waiting.try_recv() {
-                Ok(request) => self.add(request),
-                Err(_) if self.requests.len() > before => return Added::Some,
-                Err(_) => return Added::Nothing,
-            }
-        }
-        Added::Full
-    }
-
-    pub(crate) fn is_full(&self, beside: &InFlight) -> bool {
-        let full = beside
-            .size
-            .bytes
-            .clamp(*FULL_BYTES.start(), *FULL_BYTES.end());
-        self.bytes >= full || self.requests.len() >= limit(Limit::RequestsInAnEntry, MAX_REQUESTS)
-    }
-
     pub(crate) fn size(&self) -> Size {
-        Size {
-            requests: self.requests.len(),
-            bytes: self.bytes,
-        }
+        self.size
     }
 }
 
@@ -215,66 +192,106 @@ fn consumes(request: &Request) -> bool {
     )
 }
 
-/// Estimates how many bytes a request adds to an entry.
-fn weight(request: &Request) -> usize {
-    match &request.command {
-        Command::SendMessages { messages, .. } => {
-            let sizes = messages.iter().map(|message| message.content.size_bytes());
-            sizes.sum()
-        }
-        Command::Publish { messages, .. } => {
-            let sizes = messages.iter().map(|it| it.message.content.size_bytes());
-            sizes.sum()
-        }
-        Command::Deliver(delivery) => delivery.size_bytes(),
-        _ => 64,
-    }
+/// An entry that is no longer in flight.
+struct Ended {
+    size: Size,
+    /// All that was in flight when it was proposed, including itself.
+    among: Size,
+    proposed: Instant,
+    at: Instant,
+    is_committed: bool,
 }
 
 /// Entries that were proposed and are not committed yet.
-#[derive(Default)]
 pub(crate) struct InFlight {
-    /// Each task returns the size of its entry, and how long it was in flight.
-    entries: JoinSet<(Size, Duration)>,
+    entries: JoinSet<Ended>,
     /// The size of all of them.
     size: Size,
-    /// The moving average of these times.
-    commit_time: Duration,
+    /// The moving average of the time that entries are in flight.
+    pub(super) commit_time: Duration,
+    window: Window,
 }
 
+/// The work of an entry that is done, if it was committed.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Completed(pub(crate) Option<usize>);
+
 impl InFlight {
+    pub(crate) fn new(request_timeout: Duration) -> InFlight {
+        InFlight {
+            entries: JoinSet::new(),
+            size: Size::default(),
+            commit_time: Duration::ZERO,
+            window: Window::new(request_timeout),
+        }
+    }
+
+    /// To be called when requests arrive.
+    pub(crate) fn check_window(&mut self) {
+        self.window.expire(Instant::now(), self.entries.is_empty());
+    }
+
+    /// Whether the next entry takes no further request if it has this size.
+    pub(crate) fn is_full(&self, next: Size) -> bool {
+        next.bytes
+            >= self
+                .size
+                .bytes
+                .clamp(*FULL_BYTES.start(), *FULL_BYTES.end())
+            || next.copies >= FULL_COPIES
+            || next.work() >= self.window.work() / ENTRIES_IN_FLIGHT
+            || next.requests >= limit(Limit::RequestsInAnEntry, MAX_REQUESTS)
+    }
+
     /// Whether the next entry should be proposed now, if a round trip to a majority takes this long. While others are in
     /// flight and round trips do not dominate, it waits until it is full, or has at least 1.5 times as many requests as
     /// they have.
-    pub(crate) fn has_room_for(&self, next: &PendingBatch, round_trip: Duration) -> bool {
-        let (entries, requests) = (self.entries.len(), next.requests.len());
+    pub(crate) fn has_room_for(&self, next: Size, round_trip: Duration) -> bool {
+        let (entries, requests) = (self.entries.len(), next.requests);
         let is_worth_an_entry = entries < ENTRIES_IN_FLIGHT
-            && (next.is_full(self) || 2 * requests >= 3 * self.size.requests);
+            && self.size.copies < 2 * FULL_COPIES
+            && (self.is_full(next) || 2 * requests >= 3 * self.size.requests);
         let fits_pipeline = self.commit_time < round_trip * ROUND_TRIPS_PER_COMMIT
             && self.size.bytes < PIPELINE_BYTES
             && (entries < PIPELINE_ENTRIES || requests * PIPELINE_ENTRIES >= self.size.requests);
-        requests > 0 && (is_worth_an_entry || fits_pipeline)
+        requests > 0
+            && self.size.work() < self.window.work()
+            && (is_worth_an_entry || fits_pipeline)
     }
 
-    /// Adds an entry, which is in flight until `answered` resolves.
-    pub(crate) fn add(&mut self, size: Size, answered: impl Future<Output = ()> + Send + 'static) {
-        self.size.requests += size.requests;
-        self.size.bytes += size.bytes;
+    /// Adds an entry, which is in flight until `answered` says whether it was committed.
+    pub(crate) fn add(
+        &mut self,
+        size: Size,
+        answered: impl Future<Output = bool> + Send + 'static,
+    ) {
         let proposed = Instant::now();
+        self.size += size;
+        let among = self.size;
         self.entries.spawn(async move {
-            answered.await;
-            (size, proposed.elapsed())
+            let is_committed = answered.await;
+            Ended {
+                size,
+                among,
+                proposed,
+                at: Instant::now(),
+                is_committed,
+            }
         });
     }
 
     /// Waits until an entry is done. Returns `None` if there is none, or if the runtime ends.
-    pub(crate) async fn completed(&mut self) -> Option<()> {
+    pub(crate) async fn completed(&mut self) -> Option<Completed> {
         match self.entries.join_next().await? {
-            Ok((size, time)) => {
-                self.commit_time = (self.commit_time * 7 + time) / 8;
-                self.size.requests -= size.requests;
-                self.size.bytes -= size.bytes;
-                Some(())
+            Ok(entry) => {
+                let (took, among) = (entry.at - entry.proposed, entry.among);
+                self.commit_time = (self.commit_time * 7 + took) / 8;
+                self.size -= entry.size;
+                if entry.is_committed {
+                    self.window
+                        .committed(entry.at, took, among.work(), among.requests == 1);
+                }
+                Some(Completed(entry.is_committed.then(|| entry.size.work())))
             }
             Err(broken) => match broken.try_into_panic() {
                 Ok(panic) => std::panic::resume_unwind(panic),
@@ -285,4 +302,4 @@ impl InFlight {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

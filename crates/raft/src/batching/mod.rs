@@ -3,7 +3,10 @@
 //! Runs on the leader, for each request. A request never waits for a timer: only until the tasks that are ready have
 //! run.
 
+mod backlog;
 pub(crate) mod batch;
+mod capacity;
 pub(crate) mod coalescing;
 pub(crate) mod distance;
 pub(crate) mod proposer;
+mod size;

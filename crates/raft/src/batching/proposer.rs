@@ -2,49 +2,58 @@
 
 use openraft::error::ClientWriteError;
 use openraft::impls::ProgressResponder;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Batch, Outcome, Reply, Request};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::messages::identity::Identity;
 use zonemq_world::{Random, World};
 
+use crate::batching::backlog::Backlog;
 use crate::batching::batch::{
-    Attached, InFlight, PendingBatch, Proposal, ProposeError, ReplySender,
+    Attached, Completed, InFlight, PendingBatch, ProposeError, ReplySender, WaitingRequest,
 };
-use crate::batching::coalescing;
+use crate::batching::coalescing::{self, Added};
 use crate::batching::distance::Distance;
+use crate::batching::size::Size;
 use crate::clock::stamper::Stamper;
+use crate::group_config::GroupConfig;
 use crate::raft::Raft;
 use crate::replication::applied::{self, Applied};
 use crate::storage::entry;
 use crate::types::Payload;
 
-/// How many requests may wait for an entry. More of them make the callers wait.
+/// How many requests may be on their way to the task that proposes. More of them make the callers wait.
 const WAITING_REQUESTS: usize = 8192;
+
+/// A request, and those that should be at the end of its entry.
+type Proposal = (WaitingRequest, Vec<Attached>);
 
 /// Accepts requests for one group.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposer {
     waiting: mpsc::Sender<Proposal>,
+    applied: Applied,
 }
 
 impl Proposer {
     pub(crate) fn start<W: World>(
         world: &W,
+        config: &GroupConfig,
         stamper: Stamper,
         distance: Distance,
         applied: Applied,
     ) -> Proposer {
         let (waiting, requests) = mpsc::channel(WAITING_REQUESTS);
-        tokio::spawn(run(
-            world.random().clone(),
-            stamper,
-            distance,
-            applied,
+        let pipeline = Pipeline {
             requests,
-        ));
-        Proposer { waiting }
+            backlog: Backlog::new(config.request_timeout, config.backlog_bytes),
+            next: PendingBatch::default(),
+            in_flight: InFlight::new(config.request_timeout),
+            applied: applied.clone(),
+        };
+        tokio::spawn(pipeline.run(world.random().clone(), stamper, distance));
+        Proposer { waiting, applied }
     }
 
     /// Resolves when the request is durable on a majority and applied here, or has failed.
@@ -53,58 +62,115 @@ impl Proposer {
         request: Box<Request>,
         attached: Vec<Attached>,
     ) -> Result<Reply<ContentLocation>, ProposeError> {
-        let (reply, replied) = oneshot::channel();
-        self.waiting
-            .send(Proposal {
-                request: (request, reply),
-                attached,
+        let size = Size::of(&request.command, |topic| {
+            applied::read(&self.applied, |state| {
+                state.subscribed_queues(topic).count()
             })
-            .await
-            .map_err(|_| ProposeError::Stopped)?;
-        replied.await.map_err(|_| ProposeError::Unknown)?
+        });
+        let (request, replied) = WaitingRequest::new(request, size);
+        let sent = self.waiting.send((request, attached)).await;
+        sent.map_err(|_| ProposeError::Stopped)?;
+        replied.0.await.map_err(|_| ProposeError::Unknown)?
     }
 }
 
-/// Proposes one entry after the other until no caller is left.
-async fn run(
-    random: impl Random,
-    mut stamper: Stamper,
-    mut distance: Distance,
+/// The stages of a request, in order. Most requests skip the backlog.
+struct Pipeline {
+    requests: mpsc::Receiver<Proposal>,
+    backlog: Backlog,
+    next: PendingBatch,
+    in_flight: InFlight,
     applied: Applied,
-    mut requests: mpsc::Receiver<Proposal>,
-) {
-    let mut next = PendingBatch::default();
-    let mut in_flight = InFlight::default();
-    loop {
-        let is_full = next.is_full(&in_flight);
-        tokio::select! {
-            // Completed entries first: then all waiting requests go into one entry.
-            biased;
-            Some(()) = in_flight.completed() => {}
-            Some(request) = requests.recv(), if !is_full => {
-                next.add(request);
-                next.add_waiting(&mut requests, &in_flight);
+}
+
+impl Pipeline {
+    /// Proposes one entry after the other until no caller is left.
+    async fn run(mut self, random: impl Random, mut stamper: Stamper, mut distance: Distance) {
+        loop {
+            tokio::select! {
+                            // Completed entries first: then all waiting requests go into one entry.
+                            biased;
+                            Some(Completed(work)) = self.in_flight.completed() => {
+                                self.backlog.entry_ended(work, self.in_flight.commit_time);
+                            }
+                            Some(proposal) = self.requests.recv() => {
+            self.in_flight.check_window();
+                                self.add(proposal);
+                                self.add_arrived();
+                            }
+                            else => break,
+                        }
+            while self
+                .in_flight
+                .has_room_for(self.waiting(), distance.round_trip())
+            {
+                coalescing::coalesce(|| self.add_arrived()).await;
+                let stamp = stamper.stamp().await;
+                let (requests, replies, size) = self.take_next().into_entry();
+                if requests.is_empty() {
+                    continue;
+                }
+                let batch = Batch {
+                    stamp,
+                    nonce: random.next_u128(),
+                    requests,
+                };
+                let draw = identities(&random, &batch);
+                let payload = entry::encode_batch(batch, draw);
+                // Proposing in this task keeps the entries in order.
+                let answered = propose(&stamper.raft, &self.applied, payload, replies).await;
+                self.in_flight.add(size, answered);
+                if self.backlog.is_empty() {
+                    break;
+                }
             }
-            else => break,
         }
-        if in_flight.has_room_for(&next, distance.round_trip()) {
-            coalescing::coalesce(|| next.add_waiting(&mut requests, &in_flight)).await;
-            let next_entry = applied::read(&applied, |state| {
-                next.take_next(|queue| state.visible_messages(queue))
-            });
-            let size = next_entry.size();
-            let (requests, replies) = next_entry.into_entry();
-            let batch = Batch {
-                stamp: stamper.stamp().await,
-                nonce: random.next_u128(),
-                requests,
-            };
-            let draw = identities(&random, &batch);
-            let payload = entry::encode_batch(batch, draw);
-            // Proposing in this task keeps the entries in order.
-            let answered = propose(&stamper.raft, &applied, payload, replies).await;
-            in_flight.add(size, answered);
+    }
+
+    fn waiting(&self) -> Size {
+        self.next.size() + self.backlog.size()
+    }
+
+    fn add(&mut self, (request, attached): Proposal) {
+        if self.backlog.is_empty() && !self.in_flight.is_full(self.next.size()) {
+            self.next.push(request);
+            self.next.attach(attached);
+            return;
         }
+        let id = request.request.id;
+        self.backlog.push(
+            request,
+            applied::read(&self.applied, |state| state.has_reply(id)),
+        );
+        // A receive does not wait with its send, which may be refused. Earlier sends may have a message for it.
+        for Attached(receive) in attached {
+            self.backlog.push(receive, false);
+        }
+    }
+
+    fn add_arrived(&mut self) -> Added {
+        let mut added = Added::Nothing;
+        while let Ok(proposal) = self.requests.try_recv() {
+            self.add(proposal);
+            added = Added::Some;
+        }
+        if self.in_flight.is_full(self.waiting()) {
+            Added::Full
+        } else {
+            added
+        }
+    }
+
+    /// Requests leave the backlog at the last moment, so that later ones can still overtake them.
+    fn take_next(&mut self) -> PendingBatch {
+        while !self.in_flight.is_full(self.next.size())
+            && let Some(request) = self.backlog.pop()
+        {
+            self.next.push(request);
+        }
+        applied::read(&self.applied, |state| {
+            self.next.take_next(|queue| state.visible_messages(queue))
+        })
     }
 }
 
@@ -124,13 +190,13 @@ fn identities<C: Random>(random: &C, batch: &Batch) -> impl FnMut() -> Identity 
 }
 
 /// Proposes an encoded batch as one entry. The returned future answers its requests once the entry is committed and
-/// applied here, or has failed.
+/// applied here, or has failed, and says whether it was committed.
 async fn propose(
     raft: &Raft,
     applied: &Applied,
     payload: Payload,
     mut replies: Vec<ReplySender>,
-) -> impl Future<Output = ()> + Send + use<> {
+) -> impl Future<Output = bool> + Send + use<> {
     if is_injected(Bug::AnsweredBeforeCommitted)
         && let Ok((batch, logged)) = entry::decode_batch(&payload, 0)
     {
@@ -159,7 +225,9 @@ async fn propose(
                 Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
             },
         };
+        let is_committed = result.is_ok();
         distribute(result, replies);
+        is_committed
     }
 }
 

@@ -43,6 +43,7 @@ use crate::transport::frame::Service;
 use crate::transport::message_trace;
 use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
+use crate::transport::send_window::SendWindow;
 use crate::types::{
     AppendRequest, NodeId, RaftRpcError, StreamAppendResult, TypeConfig, Vote, VoteRequest,
     VoteResponse,
@@ -263,7 +264,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let target = self.target;
             let client = &*self;
             let requests = async move {
-                let mut next = Some(first);
+                let (mut next, window) = (Some(first), SendWindow::new());
                 while let Some(request) = next {
                     if client.peers.are_entries_paused(target, client.group) {
                         return Err(has_no_space(target));
@@ -271,7 +272,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                     client.describe_append(client.appends, &request);
                     let catches_up = lacks_committed(&request);
                     let is_dead_end = is_dead_end(&request, client.log.purged_index());
-                    sender.send_parts(append_entries::encode(request)).await?;
+                    let pieces = window.admit_if_large(append_entries::encode(request)).await;
+                    sender.send_parts(pieces).await?;
                     if !catches_up && client.may_lag() {
                         sleep(LAG_PAUSE).await;
                     }
@@ -356,5 +358,5 @@ const PAUSE_CHECK: Duration = Duration::from_secs(1);
 
 /// The error for a follower whose entries are paused.
 fn has_no_space(target: NodeId) -> RpcError {
-    RpcError::Refused(target, "its disk is full".to_owned())
+    RpcError::Refused(target, "its disk or memory is full".to_owned())
 }

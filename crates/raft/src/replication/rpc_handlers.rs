@@ -30,12 +30,12 @@ use crate::replication::applied::{self, Applied};
 use crate::snapshots::fetch::FetchRequest;
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::parts::Parts;
-use crate::snapshots::send_window::SendWindow;
 use crate::snapshots::transfer::{SnapshotHeader, SnapshotReceiver};
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::{Frame, FrameContent, Service};
 use crate::transport::message_trace;
+use crate::transport::send_window::SendWindow;
 use crate::types::{
     AppendRequest, NodeId, SKIPPED_TERMS, StreamAppendResult, TypeConfig, Vote, VoteResponse,
 };

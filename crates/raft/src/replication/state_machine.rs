@@ -3,12 +3,15 @@
 
 use std::io;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use tokio::task::yield_now;
+use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{self, Batch, Command, Event, Request};
@@ -30,6 +33,9 @@ use crate::storage::compaction::Compactor;
 use crate::storage::entry;
 use crate::types::{LogEntry, LogId, NodeId, SnapshotMeta, StoredMembership, TypeConfig};
 
+/// After applying entries for so long, other tasks get their turn. Those that answer heartbeats may share the thread.
+const TIME_SLICE: Duration = Duration::from_millis(5);
+
 /// The replicated state of one group.
 pub(crate) struct StateMachine {
     replica: Replica,
@@ -39,6 +45,8 @@ pub(crate) struct StateMachine {
     watchers: Watchers,
     events: mpsc::Sender<Vec<Event>>,
     background_drop: BackgroundDrop,
+    /// The used part of the time slice.
+    busy: Duration,
 }
 
 /// The node that a replica belongs to.
@@ -90,6 +98,7 @@ impl StateMachine {
             watchers,
             events,
             background_drop,
+            busy: Duration::ZERO,
         }
     }
 
@@ -160,7 +169,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut last = None;
         while let Some((entry, responder)) = entries.try_next().await? {
             last = Some(entry.log_id.index);
+            let began = Instant::now();
             let done = self.apply_entry(entry)?;
+            self.busy += began.elapsed();
             if let Some(responder) = responder {
                 responder.send(done.replies);
             }
@@ -170,6 +181,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if !done.events.is_empty() {
                 // The receiver is closed only when the node stops.
                 let _ = self.events.send(done.events).await;
+            }
+            if self.busy >= TIME_SLICE {
+                self.busy = Duration::ZERO;
+                yield_now().await;
             }
         }
         if let Some(last) = last {

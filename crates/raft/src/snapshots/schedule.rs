@@ -65,7 +65,8 @@ pub(crate) async fn run(
             rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
         // The latest entries of many groups can be spread over all segments, and none fills up while sends are refused.
-        if groups.len() > 1 && lacks_space.load(Relaxed) && last_release.elapsed() >= PAUSE {
+        // A paused follower must not catch up from the log, which leads through the state that was too large.
+        if lacks_space.load(Relaxed) && last_release.elapsed() >= PAUSE {
             last_release = Instant::now();
             for group in &groups {
                 group.release_log().await;

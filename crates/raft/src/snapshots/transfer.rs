@@ -17,12 +17,12 @@ use crate::codec;
 use crate::repair::content_repair::append_retained;
 use crate::snapshots::file::{Snapshot, SnapshotError, SnapshotFile, SnapshotInfo};
 use crate::snapshots::parts::{Parts, Resume, SnapshotMessage, retained};
-use crate::snapshots::send_window::SendWindow;
 use crate::snapshots::store::SnapshotStore;
 use crate::storage::log_store::LogStore;
 use crate::transport::frame::Service;
-use crate::transport::peers::Peers;
+use crate::transport::peers::{Pause, Peers};
 use crate::transport::rpc_client::RpcError;
+use crate::transport::send_window::SendWindow;
 use crate::types::{LogId, NodeId, TypeConfig, Vote};
 
 /// A node with a full disk gets a snapshot that adds at most this much, message bodies included. From that it learns
@@ -107,7 +107,7 @@ pub(crate) fn time_to_copy(bytes: usize) -> Duration {
     Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND)
 }
 
-/// Checks that a snapshot with this many bytes may be sent to a node whose disk may be full. If not, waits for free
+/// Checks that a snapshot with this many bytes may be sent to a node that may lack space. If not, waits for free
 /// space before it returns the error: a later snapshot may be smaller.
 async fn until_it_fits(
     peers: &Peers,
@@ -115,8 +115,10 @@ async fn until_it_fits(
     group: GroupId,
     bytes: u64,
 ) -> Result<(), SendError> {
-    if bytes <= FITS_A_FULL_DISK || !peers.are_entries_paused(target, group) {
-        return Ok(());
+    match peers.pause_of(target, group) {
+        None => return Ok(()),
+        Some(Pause::FullDisk) if bytes <= FITS_A_FULL_DISK => return Ok(()),
+        Some(_) => {}
     }
     let resumed = timeout(NO_SPACE_PAUSE, peers.until_entries_resume(target, group)).await;
     resumed.map_err(|_| SendError::NoSpace(target))

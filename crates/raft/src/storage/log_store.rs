@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{Stream, TryStreamExt, stream};
 use in_memory::{Log, TAIL_BYTES, payload_bytes};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
@@ -132,6 +133,11 @@ impl LogStore {
         entries.map(bytes).fold(0, usize::saturating_add)
     }
 
+    /// See [`Group::limit_log_cache`](crate::Group::limit_log_cache).
+    pub(crate) fn limit_tail(&self, bytes: usize) -> usize {
+        self.locked().limit_tail(bytes)
+    }
+
     /// How often the log was truncated.
     pub(crate) fn truncations(&self) -> u64 {
         self.locked().truncations
@@ -248,22 +254,41 @@ impl LogStore {
     }
 }
 
+/// The first index of a range, and the one after its last.
+fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
+    let from = match range.start_bound() {
+        Bound::Included(&index) => index,
+        Bound::Excluded(&index) => index + 1,
+        Bound::Unbounded => 0,
+    };
+    let until = match range.end_bound() {
+        Bound::Included(&index) => index + 1,
+        Bound::Excluded(&index) => index,
+        Bound::Unbounded => u64::MAX,
+    };
+    (from, until)
+}
+
 impl RaftLogReader<TypeConfig> for LogStore {
+    /// The entries to apply, a few at a time: after a restart, they are the whole log behind the snapshot.
+    async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = io::Result<LogEntry>> + OptionalSend {
+        let (log, (from, until)) = (&*self, bounds(&range));
+        let parts = stream::try_unfold(from, move |next| async move {
+            let read = log.read(next, until, READ_BYTES).await?;
+            let after = next + read.len() as u64;
+            io::Result::Ok((after > next).then(|| (stream::iter(read.into_iter().map(Ok)), after)))
+        });
+        parts.try_flatten()
+    }
+
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> Result<Vec<LogEntry>, io::Error> {
-        let from = match range.start_bound() {
-            Bound::Included(&index) => index,
-            Bound::Excluded(&index) => index + 1,
-            Bound::Unbounded => 0,
-        };
-        let until = match range.end_bound() {
-            Bound::Included(&index) => index + 1,
-            Bound::Excluded(&index) => index,
-            Bound::Unbounded => u64::MAX,
-        };
-        let mut next = from;
+        let (mut next, until) = bounds(&range);
         let mut entries = Vec::new();
         loop {
             match self.read(next, until, usize::MAX).await {

@@ -20,5 +20,6 @@ pub(crate) mod recent_times;
 mod round_trips;
 pub(crate) mod rpc_client;
 pub(crate) mod rpc_server;
+pub(crate) mod send_window;
 pub(crate) mod tap;
 pub(crate) mod write_buffer;

@@ -1,6 +1,6 @@
 //! The other nodes of the cluster: their addresses, and an RPC client for each kind of traffic.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +57,16 @@ struct Peer {
     addresses: watch::Sender<PeerAddresses>,
     clients: BTreeMap<TrafficClass, Arc<RpcClient>>,
     /// The groups that send no entries to it.
-    paused: watch::Sender<BTreeSet<GroupId>>,
+    paused: watch::Sender<BTreeMap<GroupId, Pause>>,
+}
+
+/// Why a follower gets heartbeats, but no entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pause {
+    /// Its free space is kept for votes, and for a small snapshot that tells it what was deleted.
+    FullDisk,
+    /// The state does not fit into its memory, so it gets no snapshot either.
+    SmallMemory,
 }
 
 impl Peer {
@@ -309,36 +318,43 @@ impl Peers {
         drop(exchanges);
     }
 
-    /// Pauses the entries of a group to exactly these nodes, because their disks are full. They still get heartbeats
-    /// and small snapshots: their free space is kept for votes, and for a snapshot that tells them what was deleted.
-    pub fn pause_entries_to(&self, nodes: &BTreeSet<NodeId>, group: GroupId) {
+    /// Pauses the entries of a group to exactly these nodes.
+    pub fn pause_entries_to(&self, nodes: &BTreeMap<NodeId, Pause>, group: GroupId) {
         let known = self.known.read();
         for (node, peer) in known.iter() {
-            peer.paused.send_if_modified(|paused| {
-                if nodes.contains(node) {
-                    paused.insert(group)
-                } else {
-                    paused.remove(&group)
-                }
-            });
+            peer.paused
+                .send_if_modified(|paused| match nodes.get(node) {
+                    Some(why) => paused.insert(group, *why) != Some(*why),
+                    None => paused.remove(&group).is_some(),
+                });
         }
     }
 
-    fn pauses_of(&self, node: NodeId) -> Option<watch::Receiver<BTreeSet<GroupId>>> {
+    fn pauses_of(&self, node: NodeId) -> Option<watch::Receiver<BTreeMap<GroupId, Pause>>> {
         let known = self.known.read();
         known.get(&node).map(|peer| peer.paused.subscribe())
     }
 
+    /// Why the entries of a group to this node are paused, if they are.
+    pub fn pause_of(&self, node: NodeId, group: GroupId) -> Option<Pause> {
+        self.known
+            .read()
+            .get(&node)?
+            .paused
+            .borrow()
+            .get(&group)
+            .copied()
+    }
+
     /// Whether the entries of a group to this node are paused.
     pub(crate) fn are_entries_paused(&self, node: NodeId, group: GroupId) -> bool {
-        self.pauses_of(node)
-            .is_some_and(|paused| paused.borrow().contains(&group))
+        self.pause_of(node, group).is_some()
     }
 
     /// Resolves when they are no longer paused, or when the node was removed.
     pub(crate) async fn until_entries_resume(&self, node: NodeId, group: GroupId) {
         if let Some(mut paused) = self.pauses_of(node) {
-            let _ = paused.wait_for(|paused| !paused.contains(&group)).await;
+            let _ = paused.wait_for(|paused| !paused.contains_key(&group)).await;
         }
     }
 

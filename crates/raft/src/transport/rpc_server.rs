@@ -29,6 +29,7 @@ const FEW: usize = 64;
 #[derive(Debug)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct ForwardedRequest {
+    pub from: NodeId,
     pub group: GroupId,
     /// The request, as given to [`crate::Peers::forward`] or [`crate::Peers::inspect`].
     pub request: Bytes,
@@ -249,6 +250,7 @@ impl RunningRpcs {
         self.insert(responder.rpc_id, RunningRpc::Forwarded(caller));
         let responder = Some(responder);
         ForwardedRequest {
+            from: self.peer,
             group,
             request,
             reply: ReplyTo { responder, gone },

@@ -179,6 +179,8 @@ async fn start_node(
         let config = GroupConfig {
             scrub_pause: Duration::from_secs(1),
             compare_every: 4,
+            request_timeout: Duration::from_mins(1),
+            backlog_bytes: usize::MAX,
             knows: RulesVersion::NEWEST,
             progress: zonemq_wal::Progress::default(),
             group,

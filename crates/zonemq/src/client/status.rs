@@ -2,6 +2,7 @@
 
 mod disks;
 pub(crate) mod faults;
+mod memory;
 pub(crate) mod queue_groups;
 pub(crate) mod queue_names;
 mod rules;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use zonemq_admin::diagnosis::{Diagnosis, GroupState, diagnose};
+use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::{
     DiskSpace, HandOver, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status,
     StatusMember,
@@ -82,6 +84,7 @@ pub(crate) struct NodeStatus {
     pub(crate) disk: Option<DiskSpace>,
     /// Only for a leader: whether it rejects sends for lack of space.
     pub(crate) refuses_sends: Option<bool>,
+    pub(crate) memory: Option<MemoryUse>,
 }
 
 /// Asks all nodes of a local cluster.
@@ -342,6 +345,7 @@ impl NodeStatus {
             knows_rules: status.knows_rules,
             rules: status.rules,
             disk: status.disk,
+            memory: status.memory,
             ..process
         }
     }

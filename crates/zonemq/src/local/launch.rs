@@ -89,6 +89,10 @@ pub(crate) fn start(
     if let Some(switch) = cluster.service.sync_end_mark {
         command.args(["--sync-end-mark", &word(&switch)]);
     }
+    match cluster.service.memory_budget {
+        Some(bytes) => command.args(["--memory-budget", &bytes.to_string()]),
+        None => command.args(["--nodes-on-machine", &cluster.nodes.len().to_string()]),
+    };
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", &word(&auth)]);
     }

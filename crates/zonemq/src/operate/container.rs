@@ -32,7 +32,7 @@ const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
 
 /// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
 /// node, because a server for tests admits private networks as operators.
-const SETTINGS_FOR_TESTS: [&str; 19] = [
+const SETTINGS_FOR_TESTS: [&str; 20] = [
     "ZONEMQ_ACCOUNT",
     "ZONEMQ_AWS_COOLDOWNS",
     "ZONEMQ_CA",
@@ -41,6 +41,7 @@ const SETTINGS_FOR_TESTS: [&str; 19] = [
     "ZONEMQ_LEAVE_SLOW_ZONES",
     "ZONEMQ_LISTEN",
     "ZONEMQ_LOG_FORMAT",
+    "ZONEMQ_MEMORY_BUDGET",
     "ZONEMQ_METRICS_ALL_QUEUES",
     "ZONEMQ_PUBLIC_URL",
     "ZONEMQ_REGION",

@@ -45,6 +45,7 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     let (status, (faults, regional)) = tokio::join!(ask_all(&view), beside);
     let mut status = status?;
     add_queue_names(&view, &mut status.diagnosis).await;
+    status.add_largest_queues(&view).await;
     status.add_spread_names(&view).await;
     status.add_names_of_troubled_spread_queues(&view).await;
     if args.json {
@@ -123,6 +124,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
         ));
     }
     remarks.extend(status.disk_advice());
+    remarks.extend(status.memory_advice());
     remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
         let none = || {

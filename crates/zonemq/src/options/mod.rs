@@ -2,6 +2,7 @@
 
 pub(crate) mod environment;
 pub(crate) mod members;
+mod memory_size;
 pub(crate) mod other_services;
 pub(crate) mod service;
 pub(crate) mod topics;

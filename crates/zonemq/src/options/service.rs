@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use zonemq_node::{NodeConfig, Spreading};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY, SQS};
+use crate::options::memory_size::memory_size;
 use crate::options::topics::TopicArgs;
 use crate::options::{Auth, DurationArg, Switch, Tls, account};
 
@@ -35,6 +36,11 @@ pub(crate) struct ServiceArgs {
     #[arg(long, value_name = "ON|OFF", num_args = 0..=1, default_missing_value = "on", env = "ZONEMQ_SYNC_END_MARK")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sync_end_mark: Option<Switch>,
+    /// Memory that each node may use, for example `2GiB`. Near it, sends to the largest queues are refused [default: the
+    /// limit of the process, or that of its container or machine, which the nodes of a local cluster share]
+    #[arg(long, value_name = "SIZE", value_parser = memory_size, env = "ZONEMQ_MEMORY_BUDGET")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) memory_budget: Option<u64>,
     /// Divide queues and topics among this many Raft groups, so that more nodes hold more messages: one for each node
     /// that you expect, for example 6. This cannot be changed or undone. Existing queues stay where they are
     #[arg(

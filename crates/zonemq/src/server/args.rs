@@ -176,6 +176,9 @@ pub(crate) struct NodeArgs {
     /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
     pub(crate) threads: Option<NonZero<usize>>,
+    /// Number of nodes that share the memory of this machine
+    #[arg(long, hide = true, default_value = "1")]
+    pub(crate) nodes_on_machine: NonZero<u64>,
     /// Format of the log on standard error
     #[arg(long, value_enum, default_value_t = LogFormat::Text, env = "ZONEMQ_LOG_FORMAT")]
     pub(crate) log_format: LogFormat,

@@ -5,6 +5,7 @@ mod certificate_expiry;
 mod certificate_files;
 mod joining;
 mod log;
+mod memory_limit;
 mod peer_keys;
 pub(crate) mod router;
 pub(crate) mod threads;
@@ -26,6 +27,7 @@ use zonemq_node::ClockCommand;
 use zonemq_node::Cooldown;
 use zonemq_node::KmsKeys;
 use zonemq_node::LinkKey;
+use zonemq_node::MemoryBudget;
 use zonemq_node::Node;
 use zonemq_node::NodeConfig;
 use zonemq_node::NodeFailure;
@@ -202,6 +204,10 @@ fn config(
         recorder: Recorder::default(),
         progress,
         open_files,
+        memory_budget: match args.service.memory_budget {
+            Some(bytes) => MemoryBudget(bytes),
+            None => memory_limit::default_budget(args.nodes_on_machine),
+        },
         segment_bytes: NodeConfig::SEGMENT_BYTES,
         marking: match args.service.sync_end_mark {
             Some(Switch::On) => Marking::EachWrite,

@@ -7,7 +7,7 @@ use openraft::EntryPayload;
 
 use crate::types::{LogEntry, LogId, Vote};
 
-/// The latest entries are kept in memory up to this size. Entries that are not durable yet are always kept.
+/// The latest entries are kept in memory up to this size at most. Entries that are not durable yet are always kept.
 pub(super) const TAIL_BYTES: usize = 16 << 20;
 /// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 128;
@@ -25,6 +25,7 @@ pub(super) struct Log {
     /// The latest entries, without gaps, up to the last one.
     pub(super) tail: VecDeque<LogEntry>,
     tail_bytes: usize,
+    tail_limit: usize,
     /// All entries below this index are durable.
     pub(super) durable_until: u64,
     /// How often the log was truncated. An append from before a truncation does not make the new entries durable.
@@ -50,6 +51,7 @@ impl Log {
             purged,
             first: purged.map_or(0, |purged| purged.index + 1),
             last,
+            tail_limit: TAIL_BYTES,
             ..Log::default()
         };
         log.durable_until = log.next_index();
@@ -82,8 +84,15 @@ impl Log {
         self.durable_until
     }
 
+    /// Returns by how much the entries that are not durable exceed the limit.
+    pub(super) fn limit_tail(&mut self, bytes: usize) -> usize {
+        self.tail_limit = bytes.min(TAIL_BYTES);
+        self.shorten_tail();
+        self.tail_bytes.saturating_sub(self.tail_limit)
+    }
+
     fn shorten_tail(&mut self) {
-        while self.tail_bytes > TAIL_BYTES
+        while self.tail_bytes > self.tail_limit
             && let Some(first) = self.tail.front()
             && first.log_id.index < self.durable_until
         {

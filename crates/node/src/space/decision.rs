@@ -1,9 +1,12 @@
-//! The leader's decisions about full disks, based on the free space of each voter.
+//! The leader's decisions about full disks and memory, based on the free space of each voter.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use zonemq_admin::responses::DiskSpace;
-use zonemq_raft::GroupMembers;
+use zonemq_raft::{GroupMembers, Pause};
+
+use super::memory_levels::Levels;
 
 /// A new leader needs this many times its reserve. With less, nodes with nearly full disks would hand over leadership
 /// again and again.
@@ -31,8 +34,56 @@ impl From<DiskSpace> for FreeSpace {
     }
 }
 
+/// What the leader of a group does.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Plan {
+    /// For lack of disk space. Memory is [refused by queue](super::memory_levels::refused_from).
+    pub(crate) refuses_sends: bool,
+    pub(crate) paused: BTreeMap<u64, Pause>,
+    /// It hands over to one of these.
+    pub(crate) successors: BTreeSet<u64>,
+}
+
+/// Plans for the leader `me`. `disks` has the nodes that respond, and `durable` the ends of their logs.
+pub(crate) fn plan(
+    me: u64,
+    members: &GroupMembers,
+    mut disks: BTreeMap<u64, FreeSpace>,
+    memory: &Levels,
+    durable: &BTreeMap<u64, u64>,
+) -> Plan {
+    let mut paused = BTreeMap::new();
+    // Memory first: a node survives a full disk.
+    let mut fullest_first: Vec<u64> = members.all().into_iter().collect();
+    fullest_first.sort_by_key(|node| (Reverse(memory.of(*node).peak), durable.get(node)));
+    for node in fullest_first {
+        let is_needed = !members.is_majority(|it| it != node && disks.contains_key(&it));
+        if memory.is_too_small(node, me, is_needed) {
+            paused.insert(node, Pause::SmallMemory);
+            disks.remove(&node);
+        }
+    }
+    let full = pausable_followers(me, members, &disks, durable).into_iter();
+    paused.extend(full.map(|node| (node, Pause::FullDisk)));
+    let (refuses_sends, successors) = match decide(me, members, &disks) {
+        Decision::RefuseSends => (true, BTreeSet::new()),
+        Decision::HandOver(able) => (true, able),
+        Decision::AcceptSends => {
+            let mut able = members.all_voters();
+            able.retain(|it| disks.get(it) == Some(&FreeSpace::Ample) && memory.relieves(*it, me));
+            (false, able)
+        }
+    };
+    Plan {
+        refuses_sends,
+        paused,
+        successors,
+    }
+}
+
+/// What follows from the disks alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
+enum Decision {
     AcceptSends,
     /// The remaining space is for receives and deletes, which free space.
     RefuseSends,
@@ -42,11 +93,7 @@ pub(crate) enum Decision {
 
 /// Decides for the leader `me`. Voters that do not respond are missing in `free_space`: they confirm nothing, whatever
 /// their free space.
-pub(crate) fn decide(
-    me: u64,
-    members: &GroupMembers,
-    free_space: &BTreeMap<u64, FreeSpace>,
-) -> Decision {
+fn decide(me: u64, members: &GroupMembers, free_space: &BTreeMap<u64, FreeSpace>) -> Decision {
     let space_of = |node: u64| free_space.get(&node).copied();
     let voters = members.all_voters();
     if !voters
@@ -75,7 +122,7 @@ pub(crate) fn decide(
 /// Followers with full disks that are not needed for a majority. Replication to them is paused, so that they keep
 /// their remaining space for votes, and for the snapshot by which they catch up. Followers with the shortest log, by
 /// `durable`, are paused first.
-pub(crate) fn pausable_followers(
+fn pausable_followers(
     me: u64,
     members: &GroupMembers,
     free_space: &BTreeMap<u64, FreeSpace>,
@@ -99,7 +146,51 @@ pub(crate) fn pausable_followers(
 mod tests {
     use FreeSpace::{Ample, Full, Low};
 
+    use super::super::memory_levels::tests::{levels, three};
     use super::*;
+
+    /// The plan of node 1. Nodes without a disk do not respond.
+    fn planned(memory: [u64; 3], disks: &[FreeSpace]) -> Plan {
+        let disks = (1..).zip(disks.iter().copied()).collect();
+        plan(1, &three(), disks, &levels(memory), &BTreeMap::new())
+    }
+
+    #[test]
+    fn follower_is_paused_only_if_its_memory_is_much_smaller_than_the_leaders() {
+        let paused = |memory, disks| {
+            planned(memory, disks)
+                .paused
+                .into_keys()
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(paused([10, 100, 10], &[Ample; 3]), [2]);
+        assert!(paused([10, 99, 10], &[Ample; 3]).is_empty());
+        assert!(
+            paused([400, 400, 410], &[Ample; 3]).is_empty(),
+            "deletes must reach all"
+        );
+        assert!(
+            paused([10, 200, 10], &[Ample; 2]).is_empty(),
+            "it is needed"
+        );
+        assert_eq!(paused([10, 250, 10], &[Ample; 2]), [2], "it would die");
+    }
+
+    #[test]
+    fn full_disk_beside_a_full_memory_leaves_a_majority_for_deletes() {
+        let plan = planned([10, 100, 10], &[Ample, Ample, Full]);
+        assert_eq!(
+            (plan.refuses_sends, plan.paused),
+            (true, [(2, Pause::SmallMemory)].into())
+        );
+    }
+
+    #[test]
+    fn leader_with_little_memory_hands_over_to_a_node_with_more() {
+        assert_eq!(planned([60, 55, 10], &[Ample; 3]).successors, [3].into());
+        assert_eq!(planned([90, 90, 90], &[Ample; 3]), Plan::default());
+        assert_eq!(planned([59, 10, 10], &[Ample; 3]), Plan::default());
+    }
 
     /// The decision for voters 1, 2, ..., of which node 1 leads.
     fn decided(free_space: &[Option<FreeSpace>]) -> Decision {

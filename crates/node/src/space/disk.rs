@@ -14,6 +14,8 @@ use zonemq_raft::Group;
 use zonemq_wal::{Stats, Wal};
 use zonemq_world::{AnyWorld, Disk, Urgency, World};
 
+use super::memory::MemoryMonitor;
+
 /// The longest and the shortest pause between checks of free space.
 pub(crate) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
 /// Assumed maximum write rate, 1 GiB a second: a disk is checked again before it can be full.
@@ -155,12 +157,14 @@ impl DiskMonitor {
     }
 
     /// Monitors the disk of a folder and the existence of the log, as long as `replicas` returns those of the node.
+    /// While any node lacks space, it takes the snapshots that free some.
     pub(crate) fn watch(
         &self,
         world: &AnyWorld,
         wal: Wal,
         folder: PathBuf,
         segment_bytes: u64,
+        memory: Arc<MemoryMonitor>,
         replicas: impl Fn() -> Option<Vec<Arc<Group>>> + Send + 'static,
     ) -> std::io::Result<()> {
         let disk = world.disk().clone();
@@ -182,6 +186,7 @@ impl DiskMonitor {
                     space.record(free, reserve);
                     let is_wanted = space.disk().is_full
                         || space.decision().has_paused_followers
+                        || !memory.own.lock().paused_nodes.is_empty()
                         || *space.is_any_full.borrow();
                     // A request is ignored while an earlier snapshot is being written, so the result is checked.
                     let mut statuses = groups.iter().map(|group| group.status());

@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use zonemq_admin::responses::DiskSpace;
 use zonemq_raft::{Group, GroupId, Peers};
 
+use super::enforcement::Enforcement;
 use crate::cluster_query::inspection::Inspection;
-use crate::disk_space::decision::{Decision, FreeSpace, decide, pausable_followers};
-use crate::disk_space::monitor::{CHECK_PAUSES, DiskMonitor, LeaderDecision, check_pause};
+use crate::leader::service::LeaderService;
+use crate::space::decision::FreeSpace;
+use crate::space::disk::{CHECK_PAUSES, DiskMonitor, LeaderDecision, check_pause};
+use crate::space::memory::MemoryReports;
 
 /// A node that does not respond in time is queried again in the next round.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause after a failed transfer of leadership: each attempt interrupts clients.
-pub(super) const HAND_OVER_PAUSE: Duration = Duration::from_secs(10);
 
 /// The fields of a node's status that are needed here. Releases that do not report disks omit them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -28,20 +29,21 @@ struct Report {
     #[serde(default)]
     full_disks: Vec<u64>,
     hears_majority: Option<bool>,
+    #[serde(default)]
+    memory_reports: MemoryReports,
 }
 
-/// Exchanges reports on behalf of node `me`, until the node stops.
+/// Exchanges reports for the cluster's own group, until the node stops.
 pub(crate) fn exchange_reports(
-    me: u64,
-    group: &Arc<Group>,
-    peers: &Peers,
-    disk_monitor: &DiskMonitor,
-) -> impl Future<Output = ()> + Send + use<> {
+    service: Arc<LeaderService>,
+    peers: Peers,
+) -> impl Future<Output = ()> + Send {
     let coordinator = Coordinator {
-        me,
-        group: group.clone(),
-        peers: peers.clone(),
-        disk_monitor: disk_monitor.clone(),
+        me: service.group.me(),
+        group: service.group.clone(),
+        peers,
+        disk_monitor: service.disk_monitor.clone(),
+        service,
     };
     coordinator.run()
 }
@@ -51,29 +53,36 @@ struct Coordinator {
     group: Arc<Group>,
     peers: Peers,
     disk_monitor: DiskMonitor,
+    service: Arc<LeaderService>,
 }
 
 impl Coordinator {
     async fn run(self) {
         let mut leadership = self.group.leadership();
         let mut disk = self.disk_monitor.disk.subscribe();
+        let mut levels = self.service.memory.levels.subscribe();
         let mut lead = LeaderRecord::default();
         loop {
             let leader = leadership.borrow_and_update().leader;
             let is_full = disk.borrow_and_update().is_full;
+            let seen = levels.borrow_and_update().clone();
             let pause = match leader {
                 Some(leader) if leader == self.me => self.lead(&mut lead).await,
                 Some(leader) => {
                     lead = LeaderRecord::default();
                     self.follow(leader).await
                 }
-                None => CHECK_PAUSES[0],
+                None => {
+                    self.forget_refusals();
+                    CHECK_PAUSES[0]
+                }
             };
             tokio::select! {
                 () = sleep(pause) => {}
                 () = self.disk_monitor.refresh.notified() => {}
                 Ok(()) = leadership.changed() => {}
                 Ok(_) = disk.wait_for(|disk| disk.is_full != is_full) => {}
+                Ok(_) = levels.wait_for(|now| now.is_any_high() && *now != seen) => {}
             }
         }
     }
@@ -86,13 +95,18 @@ impl Coordinator {
         let answers = |node: &u64| *node == self.me || self.group.answers(*node);
         let others = members.all().into_iter().filter(|node| *node != self.me);
         let others = others.filter(|node| is_new || answers(node));
-        let responses = others.map(async |node| Some((node, self.ask(node).await?.disk?)));
-        let reports: BTreeMap<u64, DiskSpace> =
+        let responses = others.map(async |node| Some((node, self.ask(node).await?)));
+        let mut reports: BTreeMap<u64, Report> =
             join_all(responses).await.into_iter().flatten().collect();
+        self.collect_memory(&mut reports);
         let answering = members.all().into_iter();
         let answering = answering.filter(|node| reports.contains_key(node) || answers(node));
         let answering: Vec<u64> = answering.collect();
-        lead.disks.extend(reports);
+        lead.disks.extend(
+            reports
+                .into_iter()
+                .filter_map(|(node, it)| Some((node, it.disk?))),
+        );
         lead.disks.insert(self.me, self.disk_monitor.disk());
         lead.disks.retain(|node, _| members.all().contains(node));
 
@@ -104,26 +118,14 @@ impl Coordinator {
             )
         });
         let free_space = free_space.collect();
-        let durable = self.group.durable_indexes().into_iter().collect();
-        let paused = pausable_followers(self.me, &members, &free_space, &durable);
-        let has_paused_followers = !paused.is_empty();
-        self.peers.pause_entries_to(&paused, GroupId::CLUSTER);
-        let refuses_sends = match decide(self.me, &members, &free_space) {
-            Decision::AcceptSends => false,
-            Decision::RefuseSends => true,
-            Decision::HandOver(able) => {
-                if lead.may_hand_over() {
-                    tracing::info!(
-                        "the disk of this node is full: handing over leadership to a node with free space"
-                    );
-                    if self.group.hand_over_to(|node| able.contains(&node)).await {
-                        return Duration::ZERO;
-                    }
-                    lead.handed_over = Some(Instant::now());
-                }
-                true
-            }
-        };
+        let plan = lead
+            .enforcement
+            .run(&self.service, &self.peers, free_space)
+            .await;
+        if self.group.led_term().is_none() {
+            return CHECK_PAUSES[1];
+        }
+        let (refuses_sends, has_paused_followers) = (plan.refuses_sends, !plan.paused.is_empty());
         let full = lead.disks.iter().filter(|(_, disk)| disk.is_full);
         let decision = LeaderDecision {
             refuses_sends,
@@ -143,11 +145,34 @@ impl Coordinator {
         looks.min().unwrap_or(CHECK_PAUSES[0])
     }
 
+    /// Takes what each node says of its own memory. That of a silent node is kept for its return.
+    fn collect_memory(&self, responses: &mut BTreeMap<u64, Report>) {
+        let members = self.group.members().all();
+        self.forget_refusals();
+        let mut known = self.service.memory.reports.lock();
+        known.retain(|node, _| members.contains(node) && !responses.contains_key(node));
+        known.extend(
+            responses
+                .iter_mut()
+                .filter_map(|(node, it)| it.memory_reports.remove_entry(node)),
+        );
+    }
+
+    /// The refusals of other nodes count only while they are repeated.
+    fn forget_refusals(&self) {
+        let mut known = self.service.memory.reports.lock();
+        let others = known.iter_mut().filter(|(node, _)| **node != self.me);
+        others.for_each(|(_, it)| it.refused.clear());
+    }
+
     /// Applies the leader's decision.
     async fn follow(&self, leader: u64) -> Duration {
         let response = self.ask(leader).await;
         if let Some(report) = &response {
-            self.prepare_to_lead(&report.full_disks);
+            self.copy_memory(report.memory_reports.clone());
+            self.prepare_to_lead(&report.full_disks).await;
+        } else {
+            self.forget_refusals();
         }
         self.disk_monitor.decision.send_modify(|decision| {
             if let Some(report) = response {
@@ -162,9 +187,15 @@ impl Coordinator {
         CHECK_PAUSES[0]
     }
 
-    /// Pauses entries to followers with full disks, in case this node is the next leader. It sends entries as soon as it
+    fn copy_memory(&self, mut of_leader: MemoryReports) {
+        let mut known = self.service.memory.reports.lock();
+        of_leader.extend(known.remove_entry(&self.me));
+        *known = of_leader;
+    }
+
+    /// Pauses entries to followers without space, in case this node is the next leader. It sends entries as soon as it
     /// is elected, and its own queries may take a second.
-    fn prepare_to_lead(&self, full_disks: &[u64]) {
+    async fn prepare_to_lead(&self, full_disks: &[u64]) {
         let members = self.group.members();
         let mut free_space: BTreeMap<u64, FreeSpace> = BTreeMap::new();
         for node in members.all() {
@@ -176,8 +207,9 @@ impl Coordinator {
             };
             free_space.insert(node, space);
         }
-        let paused = pausable_followers(self.me, &members, &free_space, &BTreeMap::new());
-        self.peers.pause_entries_to(&paused, GroupId::CLUSTER);
+        Enforcement::default()
+            .run(&self.service, &self.peers, free_space)
+            .await;
     }
 
     async fn ask(&self, node: u64) -> Option<Report> {
@@ -193,15 +225,7 @@ impl Coordinator {
 struct LeaderRecord {
     /// The last report of each node.
     disks: BTreeMap<u64, DiskSpace>,
-    /// The last failed transfer of leadership.
-    handed_over: Option<Instant>,
-}
-
-impl LeaderRecord {
-    fn may_hand_over(&self) -> bool {
-        self.handed_over
-            .is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE)
-    }
+    enforcement: Enforcement,
 }
 
 #[cfg(test)]

@@ -1,19 +1,21 @@
-//! Limits the parts of a snapshot that wait for a connection. Its queue counts frames, not bytes, so a sender that is
-//! faster than its peer would otherwise read up to a gigabyte into memory.
+//! Limits the large appends, or parts of a snapshot, that wait for a connection. Its queue counts frames, not bytes, so a
+//! sender that is faster than its peer would otherwise read up to a gigabyte into memory.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A part has about a megabyte at most, unless the bodies of one entry are larger.
+/// A part has about two megabytes at most.
 const MAX_UNSENT_PARTS: usize = 8;
+/// A full queue of smaller messages takes no more memory than that.
+const SMALL_BYTES: usize = 16 << 10;
 
 /// The unsent parts of one transfer.
 pub(crate) struct SendWindow(Arc<Semaphore>);
 
 struct UnsentPart {
-    bytes: Vec<u8>,
+    bytes: Bytes,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -28,11 +30,21 @@ impl SendWindow {
         SendWindow(Arc::new(Semaphore::new(MAX_UNSENT_PARTS)))
     }
 
+    /// Waits for room for a message in several pieces, unless it is small.
+    pub(crate) async fn admit_if_large(&self, mut pieces: Vec<Bytes>) -> Vec<Bytes> {
+        if pieces.iter().map(Bytes::len).sum::<usize>() > SMALL_BYTES
+            && let Some(last) = pieces.last_mut()
+        {
+            *last = self.admit(std::mem::take(last)).await;
+        }
+        pieces
+    }
+
     /// Waits for room. The part counts until the connection drops it, because it is written or the connection has ended.
-    pub(crate) async fn admit(&self, bytes: Vec<u8>) -> Bytes {
+    pub(crate) async fn admit(&self, bytes: impl Into<Bytes>) -> Bytes {
         let permit = Arc::clone(&self.0).acquire_owned().await;
         Bytes::from_owner(UnsentPart {
-            bytes,
+            bytes: bytes.into(),
             _permit: permit.expect("the semaphore is never closed"),
         })
     }

@@ -1,0 +1,54 @@
+//! Carries out the [plan](crate::space::decision::plan) for one group.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use zonemq_raft::Peers;
+
+use crate::leader::service::LeaderService;
+use crate::space::decision::{FreeSpace, Plan, plan};
+
+/// Pause after a failed transfer of leadership: each attempt interrupts clients.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct Enforcement {
+    failed_to_hand_over: Option<Instant>,
+}
+
+impl Enforcement {
+    /// Pauses followers, and hands over if this node leads and should not. `disks` has the nodes that respond. Followers
+    /// do this as well, since a new leader sends entries as soon as it is elected.
+    pub(super) async fn run(
+        &mut self,
+        service: &LeaderService,
+        peers: &Peers,
+        disks: BTreeMap<u64, FreeSpace>,
+    ) -> Plan {
+        let group = &service.group;
+        let durable = group.durable_indexes().into_iter().collect();
+        let levels = service.memory.levels.borrow().clone();
+        let plan = plan(group.me(), &group.members(), disks, &levels, &durable);
+        peers.pause_entries_to(&plan.paused, group.id());
+        if !plan.successors.is_empty()
+            && group.led_term().is_some()
+            && self
+                .failed_to_hand_over
+                .is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE)
+        {
+            let what = if plan.refuses_sends { "disk" } else { "memory" };
+            tracing::info!(
+                group = group.id().0,
+                "the {what} of this node is full: handing over leadership to a node with free space"
+            );
+            if !group
+                .hand_over_to(|node| plan.successors.contains(&node))
+                .await
+            {
+                self.failed_to_hand_over = Some(Instant::now());
+            }
+        }
+        plan
+    }
+}

@@ -1,0 +1,299 @@
+//! Estimates how full the memory of each node is, and chooses the queues that take no more messages.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use zonemq_admin::memory::{LargeQueue, MemoryUse, WARNING_PERCENT};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
+use zonemq_raft::{Group, GroupId, Pause};
+
+use crate::memory_budget::MemoryBudget;
+use crate::routing::router::Router;
+use crate::space::disk::CHECK_PAUSES;
+use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};
+use crate::space::memory_levels::{Level, Levels, refused_from};
+
+/// Assumed maximum growth of a state, a million messages a second: it is checked again before it can reach the warning.
+const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
+/// So many of the largest queues are named to operators, and so many refused ones to other nodes.
+const NAMED_QUEUES: usize = 5;
+const REPORTED_QUEUES: usize = 256;
+
+/// Checks until it is dropped. The first check is done before this returns.
+pub(crate) fn run(router: Router, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
+    let monitor = router.groups.of_cluster().memory.clone();
+    let mut check = Check {
+        router,
+        monitor,
+        budget,
+        sizes: BTreeMap::new(),
+        logged: Logged::Nothing,
+    };
+    let mut pause = check.run();
+    async move {
+        loop {
+            sleep(pause).await;
+            pause = check.run();
+        }
+    }
+}
+
+struct Check {
+    router: Router,
+    monitor: Arc<MemoryMonitor>,
+    budget: MemoryBudget,
+    sizes: BTreeMap<GroupId, Sizes>,
+    logged: Logged,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Logged {
+    Nothing,
+    Warning,
+    Refusal,
+}
+
+impl Check {
+    /// Returns the time until the next check.
+    fn run(&mut self) -> Duration {
+        let groups: Vec<Arc<Group>> = self
+            .router
+            .groups
+            .replicas()
+            .map(|it| it.group.clone())
+            .collect();
+        let (me, mut own) = (self.router.me, self.measure(&groups));
+        let mut reports = self.monitor.reports.lock().clone();
+        reports.insert(me, own.clone());
+        let levels = reports
+            .iter()
+            .map(|(node, it)| (*node, self.level(*node, it, &groups)));
+        let levels = Levels(levels.collect());
+        let mut usage = MemoryUse {
+            budget_bytes: self.budget.0,
+            capacity_bytes: own.capacity_bytes,
+            used_bytes: own.group_bytes.values().sum::<u64>() + own.unwritten_bytes,
+            paused_nodes: self.paused_nodes(&groups),
+            ..MemoryUse::default()
+        };
+        let mut refused = Refused::default();
+        if levels.0.values().any(|it| it.now >= WARNING_PERCENT) {
+            own.refused = self.choose(&groups, &levels, &mut refused, &mut usage);
+        }
+        // What this node stores itself, it knows better than any report.
+        let is_stored = |queue: &QueueKey| {
+            groups
+                .iter()
+                .any(|it| it.read(|state| state.delay(queue).is_some()))
+        };
+        let reported = reports.values().flat_map(|it| &it.refused);
+        refused
+            .queues
+            .extend(reported.filter(|it| !is_stored(it)).cloned());
+        self.log(&usage);
+        let pause = check_pause(&reports, &levels);
+        self.monitor.set_refused(refused);
+        self.monitor.reports.lock().insert(me, own);
+        *self.monitor.own.lock() = usage;
+        self.monitor
+            .levels
+            .send_if_modified(|now| std::mem::replace(now, levels) != *now);
+        pause
+    }
+
+    fn measure(&mut self, groups: &[Arc<Group>]) -> MemoryReport {
+        let mut own = MemoryReport {
+            capacity_bytes: self.budget.capacity_bytes(),
+            ..MemoryReport::default()
+        };
+        let cache_bytes = self.budget.cache_bytes() / groups.len().max(1);
+        for replica in self.router.groups.replicas() {
+            replica.message_counters.events.limit_to(cache_bytes);
+        }
+        for group in groups {
+            let bytes = group.read(State::memory_bytes);
+            let sizes = self.sizes.entry(group.id()).or_default();
+            sizes.add(bytes, group.applied_index(), group.status().snapshot_index);
+            own.group_bytes.insert(group.id().0, bytes);
+            own.unwritten_bytes += group.limit_log_cache(cache_bytes) as u64;
+        }
+        self.sizes
+            .retain(|id, _| own.group_bytes.contains_key(&id.0));
+        own
+    }
+
+    /// Replicas are equal, so the states here stand for those of a node, even if it is behind.
+    fn level(&self, node: u64, report: &MemoryReport, groups: &[Arc<Group>]) -> Level {
+        let percent = |size: fn(&Sizes) -> u64| {
+            let mut each = report.group_bytes.clone();
+            let shared = groups
+                .iter()
+                .filter(|it| it.members().all().contains(&node));
+            each.extend(shared.map(|it| (it.id().0, self.sizes.get(&it.id()).map_or(0, size))));
+            (each.values().sum::<u64>() + report.unwritten_bytes) * 100
+                / report.capacity_bytes.max(1)
+        };
+        Level {
+            now: percent(|it| it.now),
+            peak: percent(Sizes::peak),
+        }
+    }
+
+    fn paused_nodes(&self, groups: &[Arc<Group>]) -> BTreeSet<u64> {
+        let led = groups.iter().filter(|it| it.led_term().is_some());
+        let paused = led.flat_map(|group| {
+            let is_paused = |node: &u64| {
+                self.router.peers.pause_of(*node, group.id()) == Some(Pause::SmallMemory)
+            };
+            group.members().all().into_iter().filter(is_paused)
+        });
+        paused.collect()
+    }
+
+    /// Finds the largest queues, and those that are refused. Returns the ones that other nodes must know.
+    fn choose(
+        &self,
+        groups: &[Arc<Group>],
+        levels: &Levels,
+        refused: &mut Refused,
+        usage: &mut MemoryUse,
+    ) -> Vec<QueueKey> {
+        let me = self.router.me;
+        // The partitions of a spread queue count together.
+        let mut queues: BTreeMap<QueueKey, Candidate> = BTreeMap::new();
+        for group in groups {
+            let leads = group.led_term().is_some();
+            let responds = |node| !leads || node == me || group.answers(node);
+            let level = levels.of_group(leads.then_some(me), &group.members(), responds);
+            if refused_from(level, 0) == Some(0) {
+                refused.groups.insert(group.id());
+            }
+            group.read(|state| {
+                for (key, bytes) in state.memory_of_queues().filter(|(_, bytes)| *bytes > 0) {
+                    let queue = queues.entry(key.clone()).or_default();
+                    queue.bytes += bytes;
+                    queue.level = queue.level.max(level);
+                    queue.is_led_here |= leads;
+                }
+            });
+        }
+        let mut queues: Vec<(QueueKey, Candidate)> = queues.into_iter().collect();
+        queues.sort_by_key(|(_, it)| Reverse(it.bytes));
+        let largest = queues.first().map_or(0, |(_, it)| it.bytes);
+        let named = queues
+            .iter()
+            .take(NAMED_QUEUES)
+            .map(|(key, it)| LargeQueue {
+                account: key.account.clone(),
+                region: key.region.clone(),
+                name: key.name.clone(),
+                bytes: it.bytes,
+            });
+        usage.largest_queues = named.collect();
+        queues
+            .retain(|(_, it)| refused_from(it.level, largest).is_some_and(|from| it.bytes >= from));
+        usage.refused_queues = queues.len() as u64;
+        usage.refuses_all = !refused.groups.is_empty();
+        let is_sharded = self.router.groups.is_sharded();
+        let reported = queues.iter().filter(|(_, it)| is_sharded && it.is_led_here);
+        let reported = reported
+            .take(REPORTED_QUEUES)
+            .map(|(key, _)| key.clone())
+            .collect();
+        refused
+            .queues
+            .extend(queues.into_iter().map(|(key, _)| key));
+        reported
+    }
+
+    /// Refusals begin and end many times a second while consumers work, so only the first is logged.
+    fn log(&mut self, usage: &MemoryUse) {
+        let due = match (usage.refuses_sends(), usage.percent() >= WARNING_PERCENT) {
+            (true, _) => Logged::Refusal,
+            (false, true) => Logged::Warning,
+            (false, false) => Logged::Nothing,
+        };
+        if due > self.logged {
+            tracing::warn!(
+                "{}",
+                MemoryUse::warnings([(self.router.me, usage)]).join(" ")
+            );
+            self.logged = due;
+        } else if due == Logged::Nothing
+            && self.logged > due
+            && !self.monitor.levels.borrow().is_any_high()
+        {
+            tracing::info!("there is enough memory for messages again");
+            self.logged = due;
+        }
+    }
+}
+
+#[derive(Default)]
+struct Candidate {
+    bytes: u64,
+    /// Of its fullest group.
+    level: u64,
+    is_led_here: bool,
+}
+
+fn check_pause(reports: &MemoryReports, levels: &Levels) -> Duration {
+    let margins = reports.iter().map(|(node, report)| {
+        report.capacity_bytes / 100 * WARNING_PERCENT.saturating_sub(levels.of(*node).now)
+    });
+    let [longest, shortest] = CHECK_PAUSES;
+    Duration::from_millis(margins.min().unwrap_or(0) / MAX_BYTES_PER_MILLISECOND)
+        .clamp(shortest, longest)
+}
+
+/// The memory of a state since its last snapshot.
+#[derive(Debug, Default)]
+struct Sizes {
+    now: u64,
+    /// Earlier sizes that no later one has reached, each with the entry by which it was over.
+    larger: VecDeque<(u64, u64)>,
+}
+
+impl Sizes {
+    fn add(&mut self, bytes: u64, applied_index: u64, snapshot_index: u64) {
+        let before = std::mem::replace(&mut self.now, bytes);
+        match self.larger.back_mut() {
+            // Similar sizes are merged, so that the list stays short.
+            Some((last, until)) if before >= *last - *last / 64 => *until = applied_index,
+            _ => self.larger.push_back((before, applied_index)),
+        }
+        self.larger
+            .retain(|(earlier, until)| *earlier > bytes && *until > snapshot_index);
+    }
+
+    fn peak(&self) -> u64 {
+        self.larger.front().map_or(self.now, |(bytes, _)| *bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peak_counts_until_a_snapshot_has_the_smaller_state() {
+        let mut sizes = Sizes::default();
+        let peaks = [
+            (100, 1, 0),
+            (900, 2, 0),
+            (500, 3, 2),
+            (10, 4, 2),
+            (10, 4, 3),
+            (20, 5, 4),
+        ]
+        .map(|(bytes, applied, snapshot)| {
+            sizes.add(bytes, applied, snapshot);
+            sizes.peak()
+        });
+        assert_eq!(peaks, [100, 900, 900, 900, 500, 20]);
+    }
+}

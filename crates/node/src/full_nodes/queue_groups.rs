@@ -1,0 +1,36 @@
+//! The [decisions](crate::space::decision) about full nodes for one queue group, from the reports of all nodes.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use tokio::time::sleep;
+
+use super::enforcement::Enforcement;
+use crate::leader::service::LeaderService;
+use crate::routing::router::Router;
+use crate::space::disk::CHECK_PAUSES;
+use crate::space::memory_levels::Levels;
+
+/// Runs until it is dropped, and sleeps while all nodes have space.
+pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
+    let mut is_any_full = service.disk_monitor.is_any_full.subscribe();
+    let mut levels = service.memory.levels.subscribe();
+    let mut enforcement = Enforcement::default();
+    loop {
+        let goes_on = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
+        let disks = router.reports.disks().into_iter();
+        let disks = disks.map(|(id, it)| (id, it.into())).collect();
+        let plan = enforcement.run(&service, &router.peers, disks).await;
+        service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
+        if goes_on {
+            sleep(CHECK_PAUSES[1]).await;
+        } else {
+            // The senders live as long as the node.
+            tokio::select! {
+                biased;
+                _ = is_any_full.changed() => {}
+                _ = levels.wait_for(Levels::is_any_high) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! A receive of large messages waits until its response fits into the memory of this node. It does so before it takes
+//! them, so their visibility timeout does not run meanwhile.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use zonemq_queue::ids::QueueKey;
+
+use super::router::Router;
+use crate::body_memory::{Reservation, SMALL_BYTES};
+
+/// Time for a receive that has taken the last messages to get their bodies.
+const GRACE: Duration = Duration::from_millis(200);
+
+impl Router {
+    /// The likely size of the response by the replicas of this node, unless it is small.
+    pub(super) fn large_response(&self, queue: &QueueKey, max_messages: u64) -> Option<u64> {
+        let bytes_in = |group: &zonemq_raft::Group| {
+            group.read(|state| state.next_receive_bytes(queue, max_messages))
+        };
+        let bytes =
+            if self.groups.is_sharded() && self.groups.of_cluster().spread_of(queue).is_some() {
+                self.groups.replicas().map(|it| bytes_in(&it.group)).max()?
+            } else {
+                bytes_in(&self.groups.route_to_queue(queue).replica()?.group)
+            };
+        (bytes > SMALL_BYTES).then_some(bytes)
+    }
+
+    /// Runs a receive once there is memory for so many bytes.
+    pub(super) async fn with_response_memory<F: Future>(
+        &self,
+        (queue, max_messages): (&QueueKey, u64),
+        bytes: u64,
+        receive: impl FnOnce() -> F,
+    ) -> F::Output {
+        let reserved = self.responses.reserve(bytes).await;
+        tokio::select! {
+            biased;
+            reply = receive() => reply,
+            never = self.keep_while_likely(reserved, queue, max_messages) => match never {},
+        }
+    }
+
+    /// If other receivers were faster, this one may wait for long, and must not hold up the next.
+    async fn keep_while_likely(
+        &self,
+        reserved: Reservation,
+        queue: &QueueKey,
+        max_messages: u64,
+    ) -> Infallible {
+        while self.large_response(queue, max_messages).is_some() {
+            sleep(GRACE).await;
+        }
+        drop(reserved);
+        std::future::pending().await
+    }
+}

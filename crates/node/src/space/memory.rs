@@ -1,0 +1,87 @@
+//! What this node knows of the memory of all nodes, and the queues that take no messages because of it.
+//!
+//! The memory of a state is [estimated](State::memory_bytes), not measured. So it falls at once after a purge, whatever
+//! the allocator keeps, and a leader knows what an entry costs its followers before they get it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
+use parking_lot::{Mutex, RwLock};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use zonemq_admin::memory::MemoryUse;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::command::{Command, Request};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
+use zonemq_raft::{Group, GroupId};
+
+use super::memory_levels::Levels;
+
+/// What a node tells the others. It is part of the format on the link.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemoryReport {
+    pub(crate) capacity_bytes: u64,
+    /// The state of each group that it stores.
+    pub(crate) group_bytes: BTreeMap<u32, u64>,
+    /// Log entries that wait for a slow disk.
+    pub(crate) unwritten_bytes: u64,
+    /// With queue groups: the largest queues that it refuses as their leader, for the topics of other groups.
+    pub(crate) refused: Vec<QueueKey>,
+}
+
+/// The reports of all nodes, which the leader of the cluster's own group collects and passes on.
+pub(crate) type MemoryReports = BTreeMap<u64, MemoryReport>;
+
+/// What takes no messages.
+#[derive(Debug, Default)]
+pub(crate) struct Refused {
+    pub(crate) queues: BTreeSet<QueueKey>,
+    /// With all their queues and topics.
+    pub(crate) groups: BTreeSet<GroupId>,
+}
+
+/// The results of the last [check](crate::full_nodes::memory_check).
+#[derive(Debug, Default)]
+pub(crate) struct MemoryMonitor {
+    pub(crate) reports: Mutex<MemoryReports>,
+    pub(crate) levels: watch::Sender<Levels>,
+    pub(crate) own: Mutex<MemoryUse>,
+    refused: RwLock<Refused>,
+    is_any_refused: AtomicBool,
+}
+
+impl MemoryMonitor {
+    pub(crate) fn set_refused(&self, refused: Refused) {
+        let is_any = !(refused.queues.is_empty() && refused.groups.is_empty());
+        *self.refused.write() = refused;
+        self.is_any_refused
+            .store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
+    }
+
+    /// Whether a request would add a message for which there is no memory. Dead letters and other deliveries between
+    /// groups are acknowledged already, and always pass.
+    pub(crate) fn refuses(&self, request: &Request, group: &Group) -> bool {
+        if !self.is_any_refused.load(Relaxed) {
+            return false;
+        }
+        let refused = self.refused.read();
+        let is_full = refused.groups.contains(&group.id());
+        let is_refused = |queue: &QueueKey| refused.queues.contains(queue);
+        let adds_too_much = match &request.command {
+            Command::SendMessages { queue, .. } => is_full || is_refused(queue),
+            Command::Publish { topic, messages } => {
+                let matching = |state: &State| state.matching_queues(topic, messages, is_refused);
+                is_full || group.read(matching).next().is_some()
+            }
+            _ => false,
+        };
+        adds_too_much && !group.read(|state| state.has_reply(request.id))
+    }
+
+    /// Whether a node is known to run a release with a memory budget, which has brought the errors for throttling.
+    pub(crate) fn has_report_of(&self, node: u64) -> bool {
+        self.reports.lock().contains_key(&node)
+    }
+}

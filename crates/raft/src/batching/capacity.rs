@@ -1,0 +1,180 @@
+//! Measures how much [work](super::size::Size::work) a group can commit, whether disks, links or processors are the limit.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// This much may always be in flight.
+const MIN_WINDOW: usize = 64 << 10;
+/// Commits may take so many times as long as those without load, and this much more.
+const SLOWDOWN: (u32, Duration) = (3, Duration::from_millis(250));
+/// The window is at most so many times what was in flight: the commit of a small entry says little about large ones.
+const MAX_GROWTH: usize = 8;
+/// A window that no commit has confirmed for so long may be too large for the disks by now.
+const WINDOW_TTL: Duration = Duration::from_secs(2);
+/// The throughput is the mean of so many periods. A stall falls into a single one, so one period is no measurement.
+const PERIODS: std::ops::RangeInclusive<usize> = 2..=4;
+
+/// The work that is done in `time`, if `work` has taken `took`.
+fn scaled(work: usize, took: Duration, time: Duration) -> usize {
+    let scaled = work as u128 * time.as_micros() / took.as_micros().max(1);
+    usize::try_from(scaled).unwrap_or(usize::MAX)
+}
+
+/// How much work may be in flight. What is proposed can be neither overtaken nor refused, so it must commit soon.
+#[derive(Debug)]
+pub(crate) struct Window {
+    work: usize,
+    confirmed: Instant,
+    /// The last commit, or the last time at which nothing was in flight.
+    progressed: Instant,
+    /// The time of a commit without load.
+    base_time: Duration,
+    longest_time: Duration,
+}
+
+impl Window {
+    pub(crate) fn new(request_timeout: Duration) -> Window {
+        Window {
+            work: MIN_WINDOW,
+            confirmed: Instant::now(),
+            progressed: Instant::now(),
+            base_time: Duration::ZERO,
+            longest_time: request_timeout / 4,
+        }
+    }
+
+    pub(crate) fn work(&self) -> usize {
+        self.work
+    }
+
+    /// An entry has taken this long. `work` was in flight when it was proposed, including its own, and `is_single` if
+    /// that was a single request.
+    pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
+        if is_single || work <= MIN_WINDOW || took < self.base_time {
+            self.base_time = took;
+        }
+        self.progressed = now;
+        let target = self.target();
+        let fits = scaled(work, took, target)
+            .min(work * MAX_GROWTH)
+            .max(MIN_WINDOW);
+        if fits >= self.work || took > target || now - self.confirmed > WINDOW_TTL / 2 {
+            (self.work, self.confirmed) = (fits, now);
+        }
+    }
+
+    /// How long commits should take at most.
+    fn target(&self) -> Duration {
+        (self.base_time * SLOWDOWN.0 + SLOWDOWN.1).min(self.longest_time)
+    }
+
+    /// Starts small again after an idle time, or if a commit is overdue: the disks may have become slow.
+    pub(crate) fn expire(&mut self, now: Instant, is_idle: bool) {
+        if is_idle {
+            self.progressed = now;
+        }
+        if now - self.progressed > self.target() || (is_idle && now - self.confirmed > WINDOW_TTL) {
+            self.work = MIN_WINDOW;
+        }
+    }
+}
+
+/// The rate of commits while requests wait for them. Time without commits alone gives no rate, so an election is no
+/// overload.
+#[derive(Debug, Default)]
+pub(crate) struct Throughput {
+    /// The start of the current period, and its work so far.
+    current: Option<(Instant, usize)>,
+    /// The work and length of the latest periods.
+    periods: VecDeque<(usize, Duration)>,
+    /// The end of the last one.
+    measured: Option<Instant>,
+}
+
+impl Throughput {
+    /// Counts a commit. Returns whether it has ended a period, which is at least this long.
+    pub(crate) fn committed(&mut self, now: Instant, work: usize, period: Duration) -> bool {
+        let Some((since, done)) = &mut self.current else {
+            self.current = Some((now, 0));
+            return false;
+        };
+        *done += work;
+        if now - *since < period {
+            return false;
+        }
+        if self.periods.len() == *PERIODS.end() {
+            self.periods.pop_front();
+        }
+        self.periods.push_back((*done, now - *since));
+        (self.current, self.measured) = (Some((now, 0)), Some(now));
+        true
+    }
+
+    /// No request waits. A measurement stays valid for this long, since refused clients come back.
+    pub(crate) fn interrupt(&mut self, valid_for: Duration) {
+        self.current = None;
+        if !PERIODS.contains(&self.periods.len())
+            || self.measured.is_none_or(|at| at.elapsed() > valid_for)
+        {
+            self.periods.clear();
+        }
+    }
+
+    /// The work that is committed in this time, once that is known.
+    pub(crate) fn work_in(&self, time: Duration) -> Option<usize> {
+        let count = self.periods.len();
+        let each = self
+            .periods
+            .iter()
+            .map(|(work, took)| scaled(*work, *took, time) / count);
+        PERIODS.contains(&count).then(|| each.sum())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The window and the time of its commit, after it was filled again and again.
+    fn settled(latency_millis: u64, bytes_per_second: u64) -> (usize, Duration) {
+        let (mut window, mut now) = (Window::new(Duration::from_secs(10)), Instant::now());
+        let mut took = Duration::ZERO;
+        for _ in 0..30 {
+            let work = window.work();
+            took = Duration::from_millis(latency_millis + work as u64 * 1000 / bytes_per_second);
+            now += took;
+            window.committed(now, took, work, false);
+        }
+        (window.work(), took)
+    }
+
+    #[test]
+    fn window_keeps_commits_short_on_a_narrow_disk() {
+        let (work, took) = settled(1, 2_000_000);
+        assert!(
+            work > 500_000 && took < Duration::from_millis(400),
+            "{work} in {took:?}"
+        );
+    }
+
+    #[test]
+    fn latency_alone_does_not_keep_the_window_small() {
+        for millis in [1, 600, 1_500] {
+            assert!(settled(millis, 100_000_000).0 > 16 << 20, "{millis} ms");
+        }
+    }
+
+    #[test]
+    fn window_starts_small_again_after_an_idle_time_or_an_overdue_commit() {
+        let is_small = |millis, is_idle| {
+            let (mut window, now) = (Window::new(Duration::from_secs(10)), Instant::now());
+            window.committed(now, Duration::from_millis(10), 1 << 20, false);
+            window.expire(now + Duration::from_millis(millis), is_idle);
+            window.work() == MIN_WINDOW
+        };
+        assert!(!is_small(2_000, true) && is_small(2_001, true));
+        assert!(!is_small(250, false) && is_small(251, false));
+    }
+}

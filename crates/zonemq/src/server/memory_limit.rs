@@ -1,0 +1,108 @@
+//! Finds the memory that a node may use, from the limits of its process, its container and its machine.
+
+use std::num::NonZero;
+use std::path::Path;
+
+use rustix::process::{Resource, getrlimit};
+use zonemq_node::MemoryBudget;
+
+/// If the system tells nothing, the budget limits nothing.
+const UNKNOWN_BYTES: u64 = 1 << 40;
+
+/// The budget of one of so many nodes on this machine. Limits of the process are not shared.
+pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
+    let read = |path: &Path| std::fs::read_to_string(path).ok();
+    let shared = [of_cgroups(read), of_machine(read)]
+        .into_iter()
+        .flatten()
+        .map(|it| it / nodes);
+    // Much of the address space is reserved and never used.
+    let own = [
+        getrlimit(Resource::Data).current,
+        getrlimit(Resource::As).current.map(|it| it / 2),
+    ];
+    MemoryBudget(
+        own.into_iter()
+            .flatten()
+            .chain(shared)
+            .min()
+            .unwrap_or(UNKNOWN_BYTES),
+    )
+}
+
+/// The lowest limit of the control groups of this process and their parents, in both versions. A container may see its
+/// own group as the root.
+fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let mut limits = Vec::new();
+    for line in read(Path::new("/proc/self/cgroup"))?.lines() {
+        let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
+        let (root, files) = match controllers {
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
+            _ if controllers.split(',').any(|it| it == "memory") => {
+                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"][..])
+            }
+            _ => continue,
+        };
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let texts = files
+                .iter()
+                .filter_map(|file| read(&Path::new(root).join(group).join(file)));
+            // Without a limit, the text is `max`.
+            limits.extend(texts.filter_map(|it| it.trim().parse::<u64>().ok()));
+        }
+    }
+    limits.into_iter().min()
+}
+
+fn of_machine(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    if cfg!(target_os = "macos") {
+        let answer = std::process::Command::new("/usr/sbin/sysctl")
+            .args(["-n", "hw.memsize"])
+            .output();
+        return String::from_utf8(answer.ok()?.stdout)
+            .ok()?
+            .trim()
+            .parse()
+            .ok();
+    }
+    let text = read(Path::new("/proc/meminfo"))?;
+    let total = text
+        .lines()
+        .find_map(|line| line.strip_prefix("MemTotal:"))?;
+    Some(total.split_whitespace().next()?.parse::<u64>().ok()? << 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limit(groups: &str, files: &[(&str, &str)]) -> Option<u64> {
+        of_cgroups(|path| match path.strip_prefix("/sys/fs/cgroup") {
+            Ok(path) => files
+                .iter()
+                .find(|(name, _)| Path::new(name) == path)
+                .map(|(_, it)| format!("{it}\n")),
+            Err(_) => Some(groups.to_owned()),
+        })
+    }
+
+    #[test]
+    fn lowest_limit_of_a_control_group_and_its_parents_counts() {
+        let pod = [
+            ("pod/memory.max", "500"),
+            ("pod/main/memory.max", "max"),
+            ("other/memory.max", "1"),
+        ];
+        assert_eq!(limit("0::/pod/main\n", &pod), Some(500));
+        assert_eq!(
+            limit("0::/\n", &[("memory.max", "300"), ("memory.high", "200")]),
+            Some(200)
+        );
+        assert_eq!(limit("0::/\n", &[("memory.max", "max")]), None);
+        let first_version = [("memory/memory.limit_in_bytes", "700")];
+        assert_eq!(
+            limit("5:cpu:/x\n4:memory:/docker/1f\n0::/\n", &first_version),
+            Some(700)
+        );
+    }
+}
