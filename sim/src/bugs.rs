@@ -179,6 +179,7 @@ fn needs_queue_groups(bug: Bug) -> bool {
         bug,
         Bug::ChannelRepeats
             | Bug::ChannelSkips
+            | Bug::PurgeSkipsAPartition
             | Bug::RefusalForgotten
             | Bug::DirectoryDisagrees
             | Bug::RemovedBeforeAdded
@@ -189,7 +190,7 @@ fn needs_queue_groups(bug: Bug) -> bool {
 fn needs_spread_queues(bug: Bug) -> bool {
     matches!(
         bug,
-        Bug::RetryInAnotherPartition | Bug::PurgeSkipsAPartition | Bug::CopySkipped
+        Bug::RetryInAnotherPartition | Bug::RefusedAfterAnAttempt | Bug::CopySkipped
     )
 }
 
@@ -200,8 +201,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
         Bug::LostEndUnnoticed => "disk-damaged",
-        Bug::MemoryNotLimited | Bug::RefusedAfterAnAttempt => "memory-fills",
-        Bug::OverloadNotRefused => "overload",
+        Bug::MemoryNotLimited => "memory-fills",
+        Bug::OverloadNotRefused | Bug::RefusedAfterAnAttempt => "overload",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
         Bug::IdleGroupKeepsTheLog => "groups quiet-group",
@@ -223,6 +224,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
         Bug::EmptyReplyRepeated => "groups dead-letter-poll",
         Bug::PollWithoutEnd
+        | Bug::PurgeSkipsAPartition
         | Bug::HomeForwardsLetters
         | Bug::UnheardPartitionSkipped
         | Bug::AcknowledgementRepeated => "applications",
@@ -272,7 +274,6 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::DeadLetterCopied
         | Bug::MoveCopies
         | Bug::MoveLoses
-        | Bug::PurgeSkipsAPartition
         | Bug::CopySkipped
         | Bug::BatchKeepsTheFirst => "everything",
     }
