@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: >-
             Messages take {{ $value | humanizePercentage }} of the memory that {{ $labels.instance }} has for them. Largest queues:
-            {{- range printf "topk(5, sum by (queue) (zonemq_queue_messages{instance=%q}))" $labels.instance | query }} {{ .Labels.queue }}{{ end }}
+            {{- range printf "topk(5, sum by (queue) (zonemq_messages{instance=%q}))" $labels.instance | query }} {{ .Labels.queue }}{{ end }}
           action: "From 80%, sends to the largest queues are refused. Consume or purge them, or give the nodes more memory."
 
       - alert: ZonemqSendsAreThrottled

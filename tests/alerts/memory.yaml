@@ -9,8 +9,8 @@ tests:
       - { series: 'zonemq_memory_capacity_bytes{job="a", instance="n1"}', values: 100x30 }
       - { series: 'zonemq_memory_used_bytes{job="a", instance="n1"}', values: 60+1x30 }
       - { series: 'zonemq_memory_refuses_sends{job="a", instance="n1"}', values: 0x19 1x10 }
-      - { series: 'zonemq_queue_messages{job="a", instance="n1", queue="audit"}', values: _x5 50x25 }
-      - { series: 'zonemq_queue_messages{job="a", instance="n1", queue="mail"}', values: _x5 9x25 }
+      - { series: 'zonemq_messages{job="a", instance="n1", queue="audit"}', values: _x5 50x25 }
+      - { series: 'zonemq_messages{job="a", instance="n1", queue="mail"}', values: _x5 9x25 }
     alert_rule_test:
       - { alertname: ZonemqMemoryFillsUp, eval_time: 4m }
       - alertname: ZonemqMemoryFillsUp

@@ -166,6 +166,7 @@ async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
                 "id",
                 "knows_rules",
                 "last_log_index",
+                "memory",
                 "pid",
                 "refuses_sends",
                 "release",

@@ -29,7 +29,9 @@ def test_boto3_and_node_retry_throttled_sends_and_publishes(up):
     sqs, sns = clients(endpoint, total_max_attempts=3)
     queue = sqs.create_queue(QueueName="full")["QueueUrl"]
     topic = sns.create_topic(Name="news")["TopicArn"]
-    sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint="arn:aws:sqs:us-east-1:000000000000:full")
+    sns.subscribe(
+        TopicArn=topic, Protocol="sqs", Endpoint="arn:aws:sqs:us-east-1:000000000000:full"
+    )
 
     def fill():
         entries = [{"Id": str(it), "MessageBody": "x"} for it in range(10)]
