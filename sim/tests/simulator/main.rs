@@ -388,7 +388,7 @@ fn injected_bugs_are_detected() {
             "unheard-partition-skipped",
         ],
     );
-    assert!(text.contains("34 of 34 bugs caught"), "{text}");
+    assert!(text.contains("36 of 36 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
 }
 
