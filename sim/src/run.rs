@@ -145,11 +145,7 @@ pub(crate) fn run(
         disk: scenario.disk,
         configured_disks: 0,
         progress: judges_progress.then(|| Progress::new(queue_groups)),
-        quiet: if load.drawn {
-            application::QUIET
-        } else {
-            QUIET
-        },
+        quiet: quiet_time(load),
         backpressure_until: scenario.run.backpressure.then_some(busy),
         out_of_memory: None,
         steps: 0,
@@ -184,6 +180,15 @@ pub(crate) fn run(
         pool: run.pool,
         busy,
     })
+}
+
+/// A queue is empty if nothing arrives for so long.
+fn quiet_time(load: &Load) -> Duration {
+    if load.drawn {
+        application::QUIET
+    } else {
+        QUIET
+    }
 }
 
 /// Returns the zone of each client.
@@ -255,7 +260,7 @@ struct Run {
     configured_disks: usize,
     /// If the run must make progress.
     progress: Option<Progress>,
-    /// A queue is empty if nothing arrives for so long.
+    /// See [`quiet_time`].
     quiet: Duration,
     /// If backpressure is checked: when the senders stop.
     backpressure_until: Option<Duration>,
