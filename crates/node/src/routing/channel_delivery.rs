@@ -29,6 +29,8 @@ const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
 const UNREADABLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// The pause between two searches for dead-letter queues that have refused a letter.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
+/// Deliveries may always have this size.
+const MIN_DELIVERY_BYTES: usize = 32 << 10;
 
 /// Why the first items of a channel are still there.
 #[derive(Debug, thiserror::Error)]
@@ -92,11 +94,13 @@ struct Taken {
 }
 
 impl Channel<'_> {
-    /// One delivery is under way at a time. It takes all that waits, so deliveries grow with the load.
+    /// One delivery is under way at a time. Deliveries grow with the load, and shrink when they are slow: no request
+    /// can overtake a part of one.
     async fn run(&self) {
         let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
         let mut last_progress = Instant::now();
         let mut taken: Option<Taken> = None;
+        let mut max_bytes = usize::MAX;
         loop {
             if let Some(taken) = taken.as_mut().filter(|_| group.are_channels_held()) {
                 taken.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
@@ -115,7 +119,7 @@ impl Channel<'_> {
             let (acknowledged, next) =
                 group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
             arrivals.note_left(to, acknowledged, || Some(group.read(State::channel_ends)));
-            let Some(next) = next else {
+            let Some(mut next) = next else {
                 match &taken {
                     Some(it) => drop(timeout_at(it.due, arrivals.until_appended(to)).await),
                     None => arrivals.until_appended(to).await,
@@ -123,10 +127,17 @@ impl Channel<'_> {
                 last_progress = Instant::now();
                 continue;
             };
+            next.truncate(max_bytes);
+            let (began, bytes) = (Instant::now(), next.size_bytes());
             let result = tokio::select! {
                 biased;
                 result = self.deliver(next, last_progress) => result,
                 never = self.tell_of_delay(last_progress) => match never {},
+            };
+            max_bytes = if began.elapsed() > self.router.request_timeout * 3 / 10 {
+                (bytes / 2).max(MIN_DELIVERY_BYTES)
+            } else {
+                max_bytes.max(2 * bytes)
             };
             match result {
                 Ok(answer) => {

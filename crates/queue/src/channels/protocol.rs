@@ -110,6 +110,16 @@ impl<C> Delivery<C> {
         self.items.iter().map(|(item, _)| item.size_bytes()).sum()
     }
 
+    /// Keeps the first items, up to the one with which it reaches this size.
+    pub fn truncate(&mut self, bytes: usize) {
+        let mut before = 0;
+        self.items.retain(|(item, _)| {
+            let is_kept = before < bytes;
+            before += item.size_bytes();
+            is_kept
+        });
+    }
+
     /// The queues that its messages are for, some of them repeatedly.
     pub fn destinations(&self) -> impl Iterator<Item = &QueueKey> {
         let items = self.items.iter();
