@@ -1,12 +1,16 @@
 //! A bound for the bytes of open requests, or of responses.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{Mutex, watch};
+use tokio::time::sleep;
 
 /// Smaller bodies are not counted and never wait: they are part of the memory of a connection.
 pub(crate) const SMALL_BYTES: u64 = 16 << 10;
+/// A client that neither sends nor reads for this long loses its body's memory to others that wait.
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Unlike a semaphore, it can be overdrawn by a body that exists already. Clones share it.
 #[derive(Clone, Debug)]
@@ -44,6 +48,14 @@ impl BodyMemory {
             .wait_for(|used| *used <= most)
             .await;
         self.take(bytes)
+    }
+
+    /// Resolves when a transfer that makes no progress from now on must end, because others wait.
+    pub(crate) async fn until_stall_blocks_others(self) {
+        sleep(STALL_TIMEOUT).await;
+        while self.turn.try_lock().is_ok() {
+            sleep(STALL_TIMEOUT / 6).await;
+        }
     }
 
     /// Counts bytes whether or not they are free.

@@ -159,7 +159,15 @@ impl Node {
         let (startup, gate) = Startup::begin();
         let answer = move |caller, request| gate.answer(caller, request);
         let mut serving = JoinSet::new();
-        serving.spawn(server::serve(api, tls, answer, limit, stopping.clone()));
+        let responses = BodyMemory::new(config.memory_budget.bodies_bytes());
+        serving.spawn(server::serve(
+            api,
+            tls,
+            answer,
+            limit,
+            responses.clone(),
+            stopping.clone(),
+        ));
 
         let log = log_options(&config, &file_descriptors);
         let (wal, mut recovered) = Wal::open_with(&world, log, config.marking).await?;
@@ -262,7 +270,7 @@ impl Node {
             stopping,
             failures: Arc::default(),
             turn: Arc::default(),
-            responses: BodyMemory::new(config.memory_budget.bodies_bytes()),
+            responses,
         };
         background.spawn(memory_check::run(router.clone(), config.memory_budget));
         let member_list = MemberList::new(&config.members, trust, config.faults.clone());

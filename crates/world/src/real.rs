@@ -308,6 +308,8 @@ impl Disk for FileSystem {
             .build()?;
         std::thread::Builder::new()
             .name(name.to_owned())
+            // Half of the default: `ulimit -d` counts unused stack too.
+            .stack_size(1 << 20)
             .spawn(move || {
                 match urgency {
                     Urgency::Foreground => {}

@@ -3,6 +3,7 @@
 
 pub(crate) mod client;
 pub(crate) mod connection_limit;
+mod connection_memory;
 pub(crate) mod connection_timeouts;
 pub(crate) mod cors;
 pub(crate) mod listener;

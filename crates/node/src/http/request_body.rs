@@ -74,39 +74,55 @@ impl RequestBodies {
 
     /// Joins the parts of a body. Most bodies arrive as one part, which is not copied.
     async fn collect(&self, body: &mut Incoming) -> Result<(Bytes, Option<Reservation>), NotRead> {
-        let length = body
+        let known = body
             .size_hint()
             .upper()
-            .unwrap_or(u64::MAX)
-            .min(MAX_BODY_BYTES as u64);
-        let (mut parts, mut bytes, mut reserved) = (Vec::new(), 0, None);
-        while let Some(frame) = body.frame().await {
-            let Ok(part) = frame
-                .map_err(|_| NotRead::Unreadable(Unreadable::Incomplete))?
-                .into_data()
-            else {
-                continue;
-            };
-            bytes += part.len();
+            .and_then(|it| usize::try_from(it).ok());
+        let length = known.unwrap_or(usize::MAX).min(MAX_BODY_BYTES);
+        let (mut whole, mut reserved) = (Vec::new(), None);
+        while let Some(part) = self
+            .next_part(body, reserved.is_some())
+            .await
+            .map_err(NotRead::Unreadable)?
+        {
+            let bytes = whole.len() + part.len();
             if bytes > MAX_BODY_BYTES {
                 let limit_bytes = MAX_BODY_BYTES;
                 return Err(NotRead::Unreadable(Unreadable::TooLarge { limit_bytes }));
             }
             if reserved.is_none() && bytes as u64 > SMALL_BYTES {
                 // All at once: two bodies with half of their memory would block each other.
-                let waited = Box::pin(timeout(MEMORY_TIMEOUT, self.memory.reserve(length))).await;
+                let waited =
+                    Box::pin(timeout(MEMORY_TIMEOUT, self.memory.reserve(length as u64))).await;
                 reserved = Some(waited.map_err(|_| NotRead::NoMemory)?);
             }
-            if parts.is_empty() && body.is_end_stream() {
+            if whole.is_empty() && body.is_end_stream() {
                 return Ok((part, reserved));
             }
-            parts.push(part);
+            if known.is_some() && reserved.is_some() {
+                whole.reserve_exact(length - whole.len());
+            }
+            // Copied at once, so that the connection can use its buffer again.
+            whole.extend_from_slice(&part);
         }
         // A body of unknown length has reserved the maximum.
-        Ok((
-            parts.concat().into(),
-            reserved.map(|_maximum| self.memory.take(bytes as u64)),
-        ))
+        let reserved = reserved.map(|_maximum| self.memory.take(whole.len() as u64));
+        Ok((whole.into(), reserved))
+    }
+
+    async fn next_part(
+        &self,
+        body: &mut Incoming,
+        has_reserved: bool,
+    ) -> Result<Option<Bytes>, Unreadable> {
+        let stalled = async { Box::pin(self.memory.clone().until_stall_blocks_others()).await };
+        let frame = tokio::select! {
+            biased;
+            frame = body.frame() => frame.transpose().map_err(|_| Unreadable::Incomplete)?,
+            () = stalled, if has_reserved => return Err(Unreadable::TooSlow),
+        };
+        // Trailers are ignored.
+        Ok(frame.map(|it| it.into_data().unwrap_or_default()))
     }
 }
 

@@ -21,9 +21,11 @@ use zonemq_queue::cluster::requester::Transport;
 use zonemq_world::Listener;
 
 use super::connection_limit::ConnectionLimit;
+use super::connection_memory::LimitedStream;
 use super::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
 use super::tls_acceptor::{ClientStream, TlsDetector};
 use crate::admission::Admission;
+use crate::body_memory::BodyMemory;
 
 /// The URL may contain a message, and have 64 KiB; the headers need the rest. Longer ones are rejected with 431.
 const MAX_HEAD_BYTES: usize = 128 << 10;
@@ -31,12 +33,13 @@ const MAX_HEAD_BYTES: usize = 128 << 10;
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Serves connections up to the limit until `stopping` turns true, then lets running requests finish. `answer` gets
-/// the address of the caller. Without `tls`, only plain HTTP is served.
+/// the address of the caller. Without `tls`, only plain HTTP is served. `responses` counts the bodies that `answer` returns.
 pub(crate) async fn serve<L, A, F, B>(
     listener: L,
     tls: Option<TlsDetector>,
     answer: A,
     mut connection_limit: ConnectionLimit,
+    responses: BodyMemory,
     mut stopping: watch::Receiver<bool>,
 ) where
     L: Listener,
@@ -52,8 +55,7 @@ pub(crate) async fn serve<L, A, F, B>(
         // hyper has a timeout as well.
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT + HEADER_TIMEOUT)
-        .max_buf_size(MAX_HEAD_BYTES)
-        .pipeline_flush(true);
+        .max_buf_size(MAX_HEAD_BYTES);
     let graceful = GracefulShutdown::new();
     // Not shared with requests: a connection that ends would wait for a slot that was given to its own last request,
     // which is not polled any more.
@@ -71,6 +73,8 @@ pub(crate) async fn serve<L, A, F, B>(
                     permit = connection_limit.acquire() => permit,
                     _ = stopping.wait_for(|stopping| *stopping) => break,
                 };
+                let stream =
+                    LimitedStream::new(stream, connection_limit.usage().open(), responses.clone());
                 let stream = TimeoutStream::new(stream, connection_limit.clients_waiting());
                 let requests = stream.requests();
                 let stream: Box<dyn ClientStream> = Box::new(stream);
@@ -217,6 +221,7 @@ mod tests {
             None,
             answer,
             ConnectionLimit::new(1),
+            BodyMemory::new(0),
             stopping,
         ));
         (connect, stop)
@@ -319,6 +324,34 @@ mod tests {
         hear(&mut second).await;
         assert_eq!(closed_after(&mut second).await, Duration::ZERO);
         hear(&mut third).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unread_response_keeps_its_memory_until_another_one_needs_it() {
+        let (server, connections) = mpsc::channel(1);
+        let (_stop, stopping) = watch::channel(false);
+        let memory = BodyMemory::new(1 << 20);
+        let counted = memory.clone();
+        let answer = move |_, _| {
+            let body = http_body_util::Full::new(counted.count(vec![0; 1 << 20].into()));
+            std::future::ready(Response::new(body))
+        };
+        let (listener, limit) = (InMemory(Mutex::new(connections)), ConnectionLimit::new(1));
+        tokio::spawn(serve(
+            listener,
+            None,
+            answer,
+            limit,
+            memory.clone(),
+            stopping,
+        ));
+        let mut client = connect(&server).await;
+        say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
+        sleep(IDLE_TIMEOUT / 2).await;
+        assert!(memory.reserve(1).now_or_never().is_none());
+        timeout(SECOND, memory.reserve(1 << 20))
+            .await
+            .expect("the connection is closed");
     }
 
     #[tokio::test(start_paused = true)]

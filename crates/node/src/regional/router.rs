@@ -119,11 +119,14 @@ impl RegionalRouter {
                 .other_services
                 .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
         });
+        let responses = forwarder.responses.clone();
         let answer = move |caller, request| forwarder.clone().answer(caller, request);
         let limit = ConnectionLimit::new(FileDescriptors::clients_of_router(config.open_files));
         let (stop, stopping) = watch::channel(false);
         let mut serving = JoinSet::new();
-        serving.spawn(server::serve(listener, tls, answer, limit, stopping));
+        serving.spawn(server::serve(
+            listener, tls, answer, limit, responses, stopping,
+        ));
         Ok(RegionalRouter {
             address,
             stop,

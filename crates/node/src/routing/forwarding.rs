@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -114,7 +115,7 @@ pub(crate) async fn serve(
             let answer = async {
                 match &relaying {
                     Some(peers) => Box::pin(relay(&groups, peers, &request)).await,
-                    None => answer(&groups, group, &request).await,
+                    None => answer(&groups, group, request).await,
                 }
             };
             let mut answer = tokio::select! {
@@ -132,17 +133,20 @@ pub(crate) async fn serve(
                     _ => CommandError::RequestAbandoned,
                 };
             }
-            reply.send(codec::encode(&answer).into()).await;
+            let encoded = codec::encode(&answer);
+            drop(answer);
+            reply.send(encoded.into()).await;
         });
     }
 }
 
-async fn answer(groups: &Groups, group: GroupId, request: &[u8]) -> Result<LeaderReply, String> {
+async fn answer(groups: &Groups, group: GroupId, encoded: Bytes) -> Result<LeaderReply, String> {
     let leader = groups.get(group).and_then(Route::replica);
     let leader = leader.ok_or_else(|| format!("the node has no replica of group {}", group.0))?;
-    let request = codec::decode(request).map_err(|error| {
+    let request = codec::decode(&encoded).map_err(|error| {
         format!("the leader runs another release, and cannot decode the request: {error}")
     })?;
+    drop(encoded);
     leader
         .serve(request)
         .await

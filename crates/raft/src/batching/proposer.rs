@@ -88,18 +88,18 @@ impl Pipeline {
     async fn run(mut self, random: impl Random, mut stamper: Stamper, mut distance: Distance) {
         loop {
             tokio::select! {
-                            // Completed entries first: then all waiting requests go into one entry.
-                            biased;
-                            Some(Completed(work)) = self.in_flight.completed() => {
-                                self.backlog.entry_ended(work, self.in_flight.commit_time);
-                            }
-                            Some(proposal) = self.requests.recv() => {
-            self.in_flight.check_window();
-                                self.add(proposal);
-                                self.add_arrived();
-                            }
-                            else => break,
-                        }
+                // Completed entries first: then all waiting requests go into one entry.
+                biased;
+                Some(Completed(work)) = self.in_flight.completed() => {
+                    self.backlog.entry_ended(work, self.in_flight.commit_time);
+                }
+                Some(proposal) = self.requests.recv() => {
+                    self.in_flight.check_window();
+                    self.add(proposal);
+                    self.add_arrived();
+                }
+                else => break,
+            }
             while self
                 .in_flight
                 .has_room_for(self.waiting(), distance.round_trip())

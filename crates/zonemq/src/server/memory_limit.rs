@@ -16,9 +16,9 @@ pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
         .into_iter()
         .flatten()
         .map(|it| it / nodes);
-    // Much of the address space is reserved and never used.
+    // These also count what is mapped or reserved, and never used.
     let own = [
-        getrlimit(Resource::Data).current,
+        getrlimit(Resource::Data).current.map(|it| it / 10 * 9),
         getrlimit(Resource::As).current.map(|it| it / 2),
     ];
     MemoryBudget(
