@@ -185,6 +185,7 @@ erased! {
     trait {
         fn bind(&self, address: SocketAddr) -> Boxed<'_, io::Result<AnyListener>>;
         fn connect<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>>;
+        fn connect_abortive<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>>;
     }
     impl {
         fn bind(&self, address: SocketAddr) -> Boxed<'_, io::Result<AnyListener>> {
@@ -192,6 +193,9 @@ erased! {
         }
         fn connect<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>> {
             Box::pin(async { Ok(Box::new(self.0.connect(address).await?) as AnyStream) })
+        }
+        fn connect_abortive<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>> {
+            Box::pin(async { Ok(Box::new(self.0.connect_abortive(address).await?) as AnyStream) })
         }
     }
     for {
@@ -203,6 +207,9 @@ erased! {
         }
         async fn connect(&self, address: &Address) -> io::Result<AnyStream> {
             self.0.connect(address).await
+        }
+        async fn connect_abortive(&self, address: &Address) -> io::Result<AnyStream> {
+            self.0.connect_abortive(address).await
         }
     }
 }

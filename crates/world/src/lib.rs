@@ -232,6 +232,14 @@ pub trait Network: Clone + Send + Sync + 'static {
     }
     /// Opens a connection. The caller sets the deadline.
     fn connect(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+    /// The same for a connection that is reset when it is dropped, so that what has not arrived is not sent again. A
+    /// network without resets closes it.
+    fn connect_abortive(
+        &self,
+        address: &Address,
+    ) -> impl Future<Output = io::Result<Self::Stream>> + Send {
+        self.connect(address)
+    }
 }
 
 /// Accepts connections.

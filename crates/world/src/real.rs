@@ -447,6 +447,12 @@ impl Network for Tcp {
         stream.set_nodelay(true)?;
         Ok(stream)
     }
+
+    async fn connect_abortive(&self, address: &Address) -> io::Result<TcpStream> {
+        let stream = self.connect(address).await?;
+        stream.set_zero_linger()?;
+        Ok(stream)
+    }
 }
 
 impl Listener for TcpListener {

@@ -2,6 +2,7 @@
 
 mod clock;
 pub(crate) mod disk;
+mod fabric;
 mod gates;
 pub(crate) mod network;
 
@@ -15,8 +16,9 @@ use zonemq_world::{Random, World};
 pub(crate) use self::clock::SimClock;
 pub(crate) use self::disk::SimDisk;
 pub(crate) use self::gates::{Gates, Link, VOTE_LATENCY};
-pub(crate) use self::network::{Fabric, SimNetwork};
+pub(crate) use self::network::SimNetwork;
 use crate::coverage::Coverage;
+pub(crate) use fabric::Fabric;
 
 /// The start time of every simulation, 2026-01-01, so that all have the same time of day.
 pub(crate) const EPOCH: Duration = Duration::from_hours(490_896);

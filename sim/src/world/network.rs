@@ -2,177 +2,30 @@
 //!
 //! Each packet passes the rules of its link when it is read: it is delivered immediately, later, after the link is
 //! repaired, or never. turmoil's own partitions are not used, because they have no retransmission, but TCP survives
-//! short partitions.
+//! short partitions. What a link holds still arrives after its sender has closed the connection, but not after a reset.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::future::poll_fn;
+use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
-use zonemq_faults::{LinkRule, Passage};
+use zonemq_faults::Passage;
 use zonemq_world::faulty::Latency;
 use zonemq_world::{Address, Host, Listener, Network};
 
-use super::gates::{Gate, Gates};
-use super::{SimRandom, elapsed};
+use super::elapsed;
+use super::fabric::Fabric;
+use super::gates::Gate;
 use crate::addresses::FIRST_PEER_PORT;
-use crate::coverage::Coverage;
 
 /// Number of bytes that a reader takes from turmoil in advance.
 const INBOX_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 16 << 10;
-
-#[derive(Debug, Default)]
-struct LinkState {
-    rule: LinkRule,
-    /// Tasks that wait until the link is open.
-    waiting: Vec<Waker>,
-}
-
-/// All links of the simulated network. They can be broken here. Clones share them.
-#[derive(Clone, Debug)]
-pub(crate) struct Fabric {
-    state: Arc<Mutex<FabricState>>,
-    random: SimRandom,
-    coverage: Coverage,
-}
-
-#[derive(Debug, Default)]
-struct FabricState {
-    /// Rules by sender and receiver.
-    links: BTreeMap<(IpAddr, IpAddr), LinkState>,
-    /// Hosts without power, which neither send nor receive.
-    dark: BTreeSet<IpAddr>,
-    /// Ports whose process is dead. Its system refuses connections at once, whereas turmoil would never answer.
-    closed: BTreeSet<SocketAddr>,
-    /// By sender and receiver: what happens to replies instead, on connections that the receiver has opened.
-    replies: BTreeMap<(IpAddr, IpAddr), Passage>,
-    /// Only a script has them.
-    gates: Option<Gates>,
-}
-
-impl FabricState {
-    fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
-        let mut rule = self
-            .links
-            .get(&(from, to))
-            .map_or_else(LinkRule::default, |link| link.rule);
-        if self.dark.contains(&from) || self.dark.contains(&to) {
-            rule.passage = Passage::Held;
-        }
-        rule
-    }
-
-    fn wait(&mut self, from: IpAddr, to: IpAddr, waker: &Waker) {
-        let waiting = &mut self.links.entry((from, to)).or_default().waiting;
-        if !waiting.iter().any(|known| known.will_wake(waker)) {
-            waiting.push(waker.clone());
-        }
-    }
-
-    fn wake_all(&mut self) {
-        for link in self.links.values_mut() {
-            link.waiting.drain(..).for_each(Waker::wake);
-        }
-    }
-}
-
-impl Fabric {
-    pub(crate) fn new(seed: u64, coverage: &Coverage) -> Fabric {
-        Fabric {
-            state: Arc::default(),
-            random: SimRandom::new(seed, "network"),
-            coverage: coverage.clone(),
-        }
-    }
-
-    /// Gives all further connections between nodes a gate. If such a connection has lost packets, it is reset as soon as
-    /// its link works again, so that the repair shows at once.
-    pub(crate) fn add_gates(&self) -> Gates {
-        self.state.lock().gates.get_or_insert_default().clone()
-    }
-
-    /// Sets the rule for all packets from `from` to `to`.
-    pub(crate) fn set(&self, from: IpAddr, to: IpAddr, rule: LinkRule) {
-        let mut state = self.state.lock();
-        state.links.entry((from, to)).or_default().rule = rule;
-        state.wake_all();
-    }
-
-    /// Holds or releases only the replies from `from` to `to`, whatever the rule for their link is.
-    pub(crate) fn set_replies(&self, from: IpAddr, to: IpAddr, passage: Passage) {
-        let mut state = self.state.lock();
-        state.replies.insert((from, to), passage);
-        state.wake_all();
-    }
-
-    /// Disconnects a host without notifying its peers, or connects it again.
-    pub(crate) fn set_power(&self, host: IpAddr, is_on: bool) {
-        let mut state = self.state.lock();
-        if is_on {
-            state.dark.remove(&host);
-        } else {
-            state.dark.insert(host);
-        }
-        state.wake_all();
-    }
-
-    /// Lets a port refuse connections, or accept them again.
-    pub(crate) fn set_closed(&self, address: SocketAddr, is_closed: bool) {
-        let closed = &mut self.state.lock().closed;
-        if is_closed {
-            closed.insert(address);
-        } else {
-            closed.remove(&address);
-        }
-    }
-
-    fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
-        self.state.lock().rule(from, to)
-    }
-
-    /// Completes when both directions are open, because a connection needs a response.
-    async fn passable(&self, from: IpAddr, to: IpAddr) {
-        let mut was_blocked = false;
-        poll_fn(|context| {
-            let mut state = self.state.lock();
-            for (from, to) in [(from, to), (to, from)] {
-                if state.rule(from, to).passage != Passage::Open {
-                    if !was_blocked {
-                        self.coverage.add("network: connects blocked", 1);
-                        was_blocked = true;
-                    }
-                    state.wait(from, to, context.waker());
-                    return Poll::Pending;
-                }
-            }
-            Poll::Ready(())
-        })
-        .await;
-    }
-
-    /// Additional latency of a packet.
-    fn lateness(&self, rule: &LinkRule) -> Duration {
-        let delay = rule.delay(&self.random);
-        let retransmission = rule.retransmission(&self.random);
-        if !retransmission.is_zero() {
-            self.coverage.add("network: packets lost", 1);
-        }
-        let late = delay + retransmission;
-        if !late.is_zero() {
-            self.coverage.add("network: packets delayed", 1);
-        }
-        late
-    }
-}
 
 /// The network of a host.
 #[derive(Clone, Debug)]
@@ -199,6 +52,8 @@ impl SimNetwork {
             .clone()
             .filter(|_| port == FIRST_PEER_PORT);
         SimStream {
+            remote: inner.peer_addr().ok(),
+            reset_on_drop: None,
             inner,
             gate: gates.map(|gates| gates.open((peer, self.me))),
             is_opener: false,
@@ -247,10 +102,21 @@ impl Network for SimNetwork {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         let stream = turmoil::net::TcpStream::connect(address).await?;
+        self.fabric.state.lock().reset.remove(&stream.local_addr()?);
         Ok(SimStream {
             is_opener: true,
             ..self.stream(stream, address.ip(), address.port())
         })
+    }
+
+    async fn connect_abortive(&self, address: &Address) -> io::Result<SimStream> {
+        let mut stream = self.connect(address).await?;
+        stream.reset_on_drop = Some(Reset {
+            fabric: self.fabric.clone(),
+            from: stream.inner.local_addr()?,
+            to: stream.peer,
+        });
+        Ok(stream)
     }
 }
 
@@ -281,9 +147,27 @@ enum Arrival {
     End(io::Result<()>),
 }
 
+/// Resets a connection when it is dropped.
+struct Reset {
+    fabric: Fabric,
+    from: SocketAddr,
+    to: IpAddr,
+}
+
+impl Drop for Reset {
+    fn drop(&mut self) {
+        if self.fabric.rule(self.from.ip(), self.to).passage == Passage::Held {
+            self.fabric.state.lock().reset.insert(self.from);
+            self.fabric.coverage.add("network: resets lost", 1);
+        }
+    }
+}
+
 /// A connection.
 pub(crate) struct SimStream {
     inner: turmoil::net::TcpStream,
+    remote: Option<SocketAddr>,
+    reset_on_drop: Option<Reset>,
     gate: Option<Gate>,
     fabric: Fabric,
     me: IpAddr,
@@ -425,6 +309,13 @@ impl AsyncRead for SimStream {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         this.take_arrivals(context);
+        if this
+            .remote
+            .is_some_and(|it| this.fabric.state.lock().reset.remove(&it))
+        {
+            // Nothing is retransmitted, not even the reset. This end learns of it when it writes.
+            (this.inbox, this.inbox_bytes, this.is_dumb) = (VecDeque::new(), 0, true);
+        }
         if this.is_reset(context.waker()) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }

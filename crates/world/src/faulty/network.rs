@@ -46,12 +46,28 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
     }
 
     async fn connect(&self, address: &Address) -> io::Result<Self::Stream> {
+        self.through_link(address, self.inner.connect(address))
+            .await
+    }
+
+    async fn connect_abortive(&self, address: &Address) -> io::Result<Self::Stream> {
+        self.through_link(address, self.inner.connect_abortive(address))
+            .await
+    }
+}
+
+impl<N: Network, C: Random> FaultyNetwork<N, C> {
+    async fn through_link(
+        &self,
+        address: &Address,
+        connect: impl Future<Output = io::Result<N::Stream>>,
+    ) -> io::Result<FaultyStream<N::Stream, C>> {
         let known = self.fault_hooks.as_ref().and_then(|fault_hooks| {
             let peer = fault_hooks.faults.node_at(address)?;
             Some((fault_hooks.faults.clone(), fault_hooks.me, peer))
         });
         let Some((faults, me, peer)) = known else {
-            return Ok(FaultyStream::plain(self.inner.connect(address).await?));
+            return Ok(FaultyStream::plain(connect.await?));
         };
         if !faults.is_calm() {
             let refuses = |rules: &FaultRules| {
@@ -71,7 +87,7 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
                 tokio::time::sleep(late).await;
             }
         }
-        let inner = self.inner.connect(address).await?;
+        let inner = connect.await?;
         let ends = Ends {
             faults,
             me,
