@@ -45,6 +45,9 @@ pub enum EventKind {
     QueueGroups,
     /// Standard queues may deliver a message again while it is hidden or after it was deleted, as those of AWS may.
     DuplicatesAllowed,
+    /// From here on, a call whose unknown result has the error code `ServiceUnavailable` enters no log later than this
+    /// after its end. The history has all receives of its queues.
+    RequestsExpire { millis: u64 },
     /// The state of the cluster from here on. Progress is judged only in histories with this event.
     Health { state: Health },
     /// All faults are undone.

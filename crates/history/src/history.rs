@@ -27,6 +27,8 @@ pub struct Call {
     pub invoked_at: u64,
     /// End time; `u64::MAX` if the result is unknown, because the call can take effect at any time.
     pub ended_at: u64,
+    /// The latest time at which it can have entered a log. A change that begins later takes effect after it.
+    pub logged_by: u64,
     /// When its client stopped waiting; `u64::MAX` if it never did.
     pub returned_at: u64,
     pub end: End,
@@ -72,6 +74,8 @@ pub struct History {
     rules: Vec<(u64, u16)>,
     /// The states of the cluster with the times when they began, in order.
     health: Vec<(u64, Health)>,
+    /// In microseconds, if requests expire.
+    pub(crate) expiry: Option<u64>,
     last: u64,
 }
 
@@ -102,13 +106,22 @@ impl History {
                     operation,
                     invoked_at: at,
                     ended_at: u64::MAX,
+                    logged_by: u64::MAX,
                     returned_at: u64::MAX,
                     end: End::Unknown,
                 });
             }
             EventKind::Ok { call, outcome } => self.end(call, at, End::Ok(outcome))?,
             EventKind::Failed { call, code } => self.end(call, at, End::Failed(code))?,
-            EventKind::Unknown { call, why: _ } => self.end(call, at, End::Unknown)?,
+            EventKind::Unknown { call, why } => {
+                if let (Some(expiry), Some(index)) = (self.expiry, self.open.get(&call))
+                    && why.contains("ServiceUnavailable")
+                {
+                    self.calls[*index].logged_by = at.saturating_add(expiry);
+                }
+                self.end(call, at, End::Unknown)?;
+            }
+            EventKind::RequestsExpire { millis } => self.expiry = Some(millis.saturating_mul(1000)),
             EventKind::Health { state } => self.health.push((at, state)),
             EventKind::ClocksErr => self.clocks_err = true,
             EventKind::QueueGroups => self.has_queue_groups = true,
@@ -130,7 +143,7 @@ impl History {
         let ended = &mut self.calls[index];
         ended.returned_at = at;
         if end != End::Unknown {
-            ended.ended_at = at;
+            (ended.ended_at, ended.logged_by) = (at, at);
         }
         ended.end = end;
         Ok(())

@@ -4,6 +4,7 @@ mod attempts;
 mod counting;
 mod deduplication;
 mod fifo;
+mod late_requests;
 pub(crate) mod loss;
 mod one_queue;
 mod phantom;
@@ -29,7 +30,7 @@ const MAX_VIOLATIONS: usize = 10;
 
 /// All violations of guarantees.
 pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
-    let always: [fn(&Messages<'_>, &mut Report); 10] = [
+    let always: [fn(&Messages<'_>, &mut Report); 11] = [
         loss::check,
         phantom::check,
         resurrection::check,
@@ -40,6 +41,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
         time::check_purges,
         published::check,
         settings::check,
+        late_requests::check,
     ];
     let with_right_clocks: [fn(&Messages<'_>, &mut Report); 3] =
         [visibility::check, deduplication::check, time::check];

@@ -219,7 +219,7 @@ impl<'h> Messages<'h> {
     /// Whether a purge that was requested before `until` may have deleted messages that were sent after `since`.
     pub(crate) fn may_be_purged(&self, queue: &str, since: u64, until: u64) -> bool {
         self.purges.iter().any(|purge| {
-            purge.queue == queue && purge.call.ended_at >= since && purge.call.invoked_at < until
+            purge.queue == queue && purge.call.logged_by >= since && purge.call.invoked_at < until
         })
     }
 

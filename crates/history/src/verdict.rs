@@ -49,6 +49,8 @@ pub enum Invariant {
     Settings,
     /// A receive that repeats an attempt id gets the same messages.
     AttemptIds,
+    /// A request that was answered with a server error does not take effect much later.
+    LateRequests,
 }
 
 impl Invariant {
@@ -75,6 +77,7 @@ impl Invariant {
             Invariant::EmptyReceives => "empty receives",
             Invariant::Settings => "settings",
             Invariant::AttemptIds => "attempt ids",
+            Invariant::LateRequests => "late requests",
         }
     }
 }

@@ -40,6 +40,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             | EventKind::QueueGroups
             | EventKind::DuplicatesAllowed
             | EventKind::Health { .. }
+            | EventKind::RequestsExpire { .. }
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

@@ -82,6 +82,12 @@ impl Recorder {
         recorded.events.push(Event { at, kind });
     }
 
+    /// Tells the judge that a request enters no log later than this after a server error.
+    pub fn note_expiry(&self, limit: Duration) {
+        let millis = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+        self.note(EventKind::RequestsExpire { millis });
+    }
+
     /// Records the start of a call, and returns its number.
     pub fn invoke(&self, client: &str, operation: Operation) -> u64 {
         let call = {

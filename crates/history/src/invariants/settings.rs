@@ -25,7 +25,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let contrary = changes_to(!seen).rfind(|it| it.ended_at < probe.invoked_at);
         let since = contrary.map_or(0, |it| it.invoked_at);
         let is_explained = (contrary.is_none() && !seen)
-            || changes_to(*seen).any(|it| it.invoked_at < probe.ended_at && it.ended_at >= since);
+            || changes_to(*seen).any(|it| it.invoked_at < probe.ended_at && it.logged_by >= since);
         if !is_explained {
             let [is, was] = if *seen { ["on", "off"] } else { ["off", "on"] };
             report.add(

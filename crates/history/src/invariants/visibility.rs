@@ -80,6 +80,6 @@ fn shown_by_an_older_handle(
     let mut changes = handles.filter_map(|handle| messages.changes.get(handle));
     changes.any(|calls| {
         let mut calls = calls.iter();
-        calls.any(|call| call.invoked_at < latest && call.ended_at >= earliest)
+        calls.any(|call| call.invoked_at < latest && call.logged_by >= earliest)
     })
 }

@@ -84,6 +84,17 @@ impl HistoryBuilder {
         });
     }
 
+    /// Replaces what the last call has got instead of a result.
+    pub(crate) fn got(&mut self, instead: &str) {
+        if let Some(Event {
+            kind: EventKind::Unknown { why, .. },
+            ..
+        }) = self.events.last_mut()
+        {
+            instead.clone_into(why);
+        }
+    }
+
     pub(crate) fn send(&mut self, queue: &str, body: &str, id: &str) {
         self.send_message(queue, message(body), id, None);
     }

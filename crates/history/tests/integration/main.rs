@@ -2,6 +2,7 @@
 
 mod builder;
 mod fifo;
+mod late_requests;
 mod progress;
 mod speed;
 mod standard;

@@ -1,0 +1,93 @@
+//! Receives and FIFO sends that were given up stay given up. Late purges, settings and visibility timeouts break the
+//! guarantees that they could otherwise excuse.
+
+use std::collections::BTreeMap;
+
+use super::{Report, moment};
+use crate::messages::{Message, Messages};
+use crate::verdict::Invariant;
+
+pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
+    if messages.history.expiry.is_some() {
+        for (body, message) in &messages.by_body {
+            check_receives(messages, body, message, report);
+        }
+        check_sends(messages, report);
+    }
+}
+
+/// A gap in the receive counts needs a receive without a result that can have entered the log at that time.
+fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
+    let (Some(send), Some(sent_at)) = (message.sends.first(), message.first_tried_at()) else {
+        return;
+    };
+    for delivered in &message.deliveries {
+        let (count, until) = (delivered.delivery.receive_count, delivered.call.ended_at);
+        let earlier = message
+            .deliveries
+            .iter()
+            .filter(|it| it.delivery.receive_count < count);
+        if count <= 1
+            || earlier
+                .clone()
+                .any(|it| it.delivery.receive_count == count - 1)
+        {
+            continue;
+        }
+        let same = earlier
+            .filter(|it| it.delivery.message_id == delivered.delivery.message_id && !it.is_attempt);
+        let since = same.map(|it| it.call.invoked_at).fold(sent_at, u64::max);
+        let queues = messages.reachable_from(send.queue);
+        let is_explained = messages.lost_receives.iter().any(|lost| {
+            lost.call.invoked_at <= until
+                && lost.call.logged_by >= since
+                && queues.iter().any(|it| it == lost.queue)
+        });
+        if !is_explained {
+            let story = format!(
+                "message {body} was delivered to {} at {} as delivery {count}. No client got the delivery before, \
+                 although all receives that can have taken effect since {} have their results",
+                delivered.call.client,
+                moment(until),
+                moment(since),
+            );
+            report.add(Invariant::LateRequests, until, story);
+        }
+    }
+}
+
+/// A FIFO message is not behind one of its group that was first sent after all its own sends had expired.
+fn check_sends(messages: &Messages<'_>, report: &mut Report) {
+    let numbered = messages.by_body.iter().filter_map(|(body, message)| {
+        let (send, first) = (message.sends.first()?, message.deliveries.first()?);
+        let number: u128 = first.delivery.sequence_number.as_ref()?.parse().ok()?;
+        let is_direct = first.queue == send.queue
+            && !messages.settings(send.queue).subscribed
+            && !messages.may_be_moved_to(send.queue, u64::MAX);
+        is_direct.then_some((
+            (send.queue, &send.message.group, number),
+            (*body, message, first.call.ended_at),
+        ))
+    });
+    let mut latest = BTreeMap::new();
+    for ((queue, group, _), (body, message, at)) in numbered.collect::<BTreeMap<_, _>>() {
+        let own = (message.first_tried_at().unwrap_or(0), body);
+        let ahead = latest.entry((queue, group)).or_insert(own);
+        let logged_by = message
+            .sends
+            .iter()
+            .map(|it| it.call.logged_by)
+            .max()
+            .unwrap_or(0);
+        if message.acknowledged().is_none() && logged_by < ahead.0 {
+            let story = format!(
+                "the send of message {body} had expired at {}, but it is behind message {}, which was sent at {}",
+                moment(logged_by),
+                ahead.1,
+                moment(ahead.0)
+            );
+            report.add(Invariant::LateRequests, at, story);
+        }
+        *ahead = own.max(*ahead);
+    }
+}
