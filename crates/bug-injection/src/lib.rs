@@ -65,6 +65,18 @@ bugs! {
     OverloadNotRefused = "overload-not-refused",
     /// A send is reported as refused although an earlier attempt, at another leader, may have stored it.
     RefusedAfterAnAttempt = "refused-after-an-attempt",
+    /// A forwarded request has no lease, its connection is never reset, and its cancellation is noticed too late.
+    LateRequestExecuted = "late-request-executed",
+    /// Requests are proposed whatever their lease says, so only a reset or a cancellation that arrives can stop them.
+    LeaseIgnored = "lease-ignored",
+    /// A receive that the regional router moves to another node gets a new id there, and takes messages again.
+    ResumedUnderANewId = "resumed-under-a-new-id",
+    /// The regional router uses any node that has the cluster key, even one of a restored copy.
+    RouterMixesClusters = "router-mixes-clusters",
+    /// Sends to a spread queue prefer the nearest partitions, however full their nodes are.
+    NearestPartitionFills = "nearest-partition-fills",
+    /// After an upgrade, FIFO messages go straight to their partition while their home still forwards earlier ones.
+    UpgradeOvertakesHome = "upgrade-overtakes-home",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.
     RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.

@@ -16,6 +16,7 @@
 //! A message stays in the group of its origin until a queue has taken it. If the home of a spread FIFO queue passes it
 //! on, the origin moves it to the channel to the owner of its message group (`routes.rs`), which may be its own.
 
+mod ends;
 mod inspect;
 pub(crate) mod item;
 mod protocol;
@@ -53,6 +54,9 @@ pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
 /// A channel with this much in it takes nothing new. It fills only while the receiving group is unavailable or slow.
 const CHANNEL_BYTES: usize = 64 << 20;
 
+/// Numbers of messages by channel, FIFO queue and message group.
+type ByMessageGroup = Counts<(GroupId, Arc<QueueKey>, Arc<str>)>;
+
 /// The channels of one group, in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Channels {
@@ -76,9 +80,9 @@ pub(crate) struct Channels {
     /// The number of copies of each spread queue for queue groups. Nobody waits for those to the cluster's own group.
     copies: Counts<QueueKey>,
     /// The number of messages for each message group of a FIFO queue, in each channel.
-    ordered: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
+    ordered: ByMessageGroup,
     /// The same for messages from other groups, which a home has forwarded under rules 12.
-    forwarded: Counts<(GroupId, Arc<QueueKey>, Arc<str>)>,
+    forwarded: ByMessageGroup,
     /// The number of items that are messages.
     messages: u64,
     /// The allocations of all items.

@@ -30,12 +30,27 @@ const KEY_BITS: u32 = 46;
 pub struct Spread {
     /// The same in all partitions. A later queue of this name has another one.
     pub id: QueueId,
-    /// Counts the copies of its settings.
+    /// Grows with each copy of its settings. One high bit is [`has_stopped_forwarding`](Self::has_stopped_forwarding).
     pub revision: u64,
     /// Whether the home of this FIFO queue may know messages of message groups that other partitions own.
     pub is_handing_over: bool,
     /// Whether this FIFO queue has been changed to deduplicate across message groups, and so across partitions.
     pub deduplicates_across_partitions: bool,
+}
+
+impl Spread {
+    /// A bit of the revision, because another field would change the encoding of stored entries. It is never cleared.
+    const STOPPED_FORWARDING: u64 = 1 << 48;
+
+    /// Whether the home of this FIFO queue has delivered all that it had to forward under rules 12. Since rules 14.
+    pub fn has_stopped_forwarding(self) -> bool {
+        self.revision & Spread::STOPPED_FORWARDING != 0
+    }
+
+    /// Whether this is the copy that has spread the queue.
+    fn is_first_copy(self) -> bool {
+        self.revision & !Spread::STOPPED_FORWARDING == 1
+    }
 }
 
 /// Which queues are spread without an operator's request. New variants go at the end.
@@ -86,6 +101,11 @@ impl MessageKey {
     /// The first key of the partition in this group, unless that is the home.
     pub fn first_in(group: GroupId) -> MessageKey {
         MessageKey(u64::from(group.0) << KEY_BITS)
+    }
+
+    /// How many keys its partition has left.
+    pub(crate) fn remaining(self) -> u64 {
+        !self.0 & ((1 << KEY_BITS) - 1)
     }
 
     /// The group whose partition has issued this key. `None` for the home, and for queues that are not spread.

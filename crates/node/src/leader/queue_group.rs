@@ -67,7 +67,7 @@ impl LeaderService {
                 return Err(ProposeError::NotLeader { leader: None });
             } else if own.rules < wanted.rules {
                 self.propose_own(Command::RaiseRules {
-                    to: own.rules.next(),
+                    to: own.rules.step_towards(wanted.rules),
                 })
                 .await?;
             } else if own.keys < wanted.keys {

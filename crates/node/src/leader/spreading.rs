@@ -53,7 +53,9 @@ impl LeaderService {
     ) -> Result<(), ProposeError> {
         let open: Vec<(QueueKey, QueueId)> = self.group.read(|state| {
             let all = state.spread_queues();
-            let open = all.filter(|(queue, it)| it.is_handing_over && state.is_home_of(queue));
+            let open = all.filter(|(queue, it)| {
+                (it.is_handing_over || state.can_stop_forwarding(queue)) && state.is_home_of(queue)
+            });
             open.map(|(queue, it)| (queue.clone(), it.id)).collect()
         });
         let open: BTreeSet<_> = open
@@ -69,15 +71,15 @@ impl LeaderService {
         let state = self.group.read(State::clone);
         let now = state.queue_time(self.group.time().now());
         for queue in open {
-            match empty_since.get(&queue) {
-                Some(since) if *since + DEDUPLICATION_INTERVAL <= now => {
-                    self.maintain(GroupCommand::EndHandOver(queue.0, queue.1))
-                        .await?;
-                }
-                None if !state.holds_groups_of_others(&queue.0) => {
-                    empty_since.insert(queue, now);
-                }
-                Some(_) | None => {}
+            let has_ended = state
+                .spread_of(&queue.0)
+                .is_some_and(|it| !it.is_handing_over);
+            let since = empty_since.get(&queue);
+            if has_ended || since.is_some_and(|it| *it + DEDUPLICATION_INTERVAL <= now) {
+                self.maintain(GroupCommand::EndHandOver(queue.0, queue.1))
+                    .await?;
+            } else if since.is_none() && !state.holds_groups_of_others(&queue.0) {
+                empty_since.insert(queue, now);
             }
         }
         Ok(())

@@ -127,7 +127,12 @@ impl RulesUpgrade {
         let latest = cluster.nodes.values().map(|node| node.since).max()?;
         let known_for = Duration::from_millis(now.millis_since(latest));
         let is_due = is_new || self.raise_after.is_some_and(|after| known_for >= after);
-        is_due.then(|| cluster.rules.next())
+        let known = replicas
+            .iter()
+            .filter_map(|node| cluster.nodes.get(node))
+            .map(|it| it.build.knows)
+            .min()?;
+        is_due.then(|| cluster.rules.step_towards(known))
     }
 }
 

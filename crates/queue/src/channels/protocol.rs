@@ -45,7 +45,8 @@ pub enum GroupCommand {
     InitSpreading(Spreading),
     /// At the home of a queue: gives it a partition in every queue group, unless it has them.
     Spread(QueueKey),
-    /// At the home of a spread FIFO queue: no message of other partitions has been here for five minutes.
+    /// At the home of a spread FIFO queue: no message of other partitions has been here for five minutes. Since
+    /// rules 14, it is repeated when the home has nothing left to forward.
     EndHandOver(QueueKey, QueueId),
     /// At the home of a queue on which the groups disagree after a recovery, with the settings of a partition. Since
     /// rules 13 also in a group that lacks its partition.

@@ -20,7 +20,8 @@
 //! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | the same |
 //! | 12 | queues can be spread over all queue groups | the same |
 //! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | the next release |
-//! | 14, only in the simulator's build | message keys have gaps | |
+//! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones. Rules 12 can be raised to these in one step | 0.4.0 |
+//! | 15, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 13;
+const RELEASED: u16 = 14;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -53,6 +54,17 @@ impl RulesVersion {
     #[must_use]
     pub fn next(self) -> RulesVersion {
         RulesVersion(self.0.saturating_add(1))
+    }
+
+    /// The version to which these are raised on the way to `goal`. Rules 13 are skipped if possible, because the switch
+    /// from 12 to 13 can reorder FIFO messages.
+    #[must_use]
+    pub fn step_towards(self, goal: RulesVersion) -> RulesVersion {
+        if self.0 == 12 && goal.0 >= 14 {
+            RulesVersion(14)
+        } else {
+            self.next()
+        }
     }
 
     /// Whether the log records the callers of management commands.
@@ -179,6 +191,11 @@ impl RulesVersion {
         self.0 >= 13
     }
 
+    /// Whether origins use the home of a spread FIFO queue until that [has stopped forwarding](crate::spread::Spread::has_stopped_forwarding).
+    pub(crate) fn wait_for_forwarding_home(self) -> bool {
+        self.0 >= 14
+    }
+
     /// Whether a build that knows these rules accepts receipt handles with dots.
     pub fn supports_dots_in_handles(self) -> bool {
         self.0 >= 13
@@ -239,7 +256,7 @@ impl Cluster {
 
     /// Switches to the next rules. Any other version is ignored, since two successive leaders can both propose this.
     pub(crate) fn raise(&mut self, to: RulesVersion) {
-        if to == self.rules.next() {
+        if to == self.rules.step_towards(to) {
             self.rules = to;
         }
     }

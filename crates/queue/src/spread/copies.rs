@@ -127,8 +127,12 @@ impl State {
     pub(super) fn copy_settings(&mut self, queue: &QueueKey, context: &mut Context<'_>) {
         let entry = self.catalog.find(queue).ok();
         let scope = entry.and_then(|it| Some(it.attributes.fifo?.deduplication_scope));
+        let stops_forwarding = self.can_stop_forwarding(queue);
         if let Some(spread) = self.spread.by_queue.get_mut(queue) {
             spread.revision += 1;
+            if stops_forwarding {
+                spread.revision |= Spread::STOPPED_FORWARDING;
+            }
             spread.deduplicates_across_partitions = scope == Some(DeduplicationScope::Queue);
         }
         if let Some(settings) = self.settings_of(queue) {
@@ -137,7 +141,7 @@ impl State {
     }
 
     fn send_copy(&mut self, queue: &QueueKey, copy: QueueCopy, context: &mut Context<'_>) {
-        let is_change = matches!(&copy, QueueCopy::Settings(it) if it.spread.revision > 1);
+        let is_change = matches!(&copy, QueueCopy::Settings(it) if !it.spread.is_first_copy());
         let skipped = usize::from(is_change && is_injected(Bug::CopySkipped));
         let copy = Arc::new((queue.clone(), copy));
         let groups = self.directory().all_groups().rev().skip(skipped);

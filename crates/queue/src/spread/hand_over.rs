@@ -96,16 +96,17 @@ impl State {
         }) && !is_injected(Bug::HandOverEndsWithMessages)
     }
 
-    /// Lets routers send to the owners directly.
+    /// Lets routers and origins send to the owners directly.
     pub(crate) fn end_hand_over(
         &mut self,
         queue: &QueueKey,
         id: QueueId,
         context: &mut Context<'_>,
     ) {
+        let stops_forwarding = self.can_stop_forwarding(queue);
         if let Some(spread) = self.spread.by_queue.get_mut(queue)
             && spread.id == id
-            && std::mem::take(&mut spread.is_handing_over)
+            && (std::mem::take(&mut spread.is_handing_over) || stops_forwarding)
         {
             self.copy_settings(queue, context);
         }

@@ -25,7 +25,7 @@ pub enum ChangeKind {
 impl QueueCopy {
     pub(crate) fn kind(&self) -> ChangeKind {
         match self {
-            QueueCopy::Settings(it) if it.spread.revision == 1 => ChangeKind::Spreading,
+            QueueCopy::Settings(it) if it.spread.is_first_copy() => ChangeKind::Spreading,
             QueueCopy::Settings(_) => ChangeKind::Settings,
             QueueCopy::MoveTask(_) => ChangeKind::MoveTask,
             QueueCopy::Deleted => ChangeKind::Deletion,

@@ -1,0 +1,53 @@
+//! Which items a later request must not overtake: it waits until each channel has delivered them.
+
+use std::collections::BTreeMap;
+
+use super::Channels;
+use super::item::{Item, Kind};
+use crate::ids::{GroupId, QueueKey};
+use crate::state::State;
+
+impl Channels {
+    /// For each channel with such items, the number after the last one. Scans all items.
+    fn ends_of(&self, is_wanted: impl Fn(&Item) -> bool) -> BTreeMap<GroupId, u64> {
+        let ends = self.outgoing.iter().filter_map(|(to, channel)| {
+            let (last, _) = channel
+                .items
+                .iter()
+                .filter(|(_, it)| is_wanted(it))
+                .last()?;
+            Some((*to, last + 1))
+        });
+        ends.collect()
+    }
+}
+
+impl State {
+    /// For each channel that has items, the number after the last one.
+    pub fn channel_ends(&self) -> BTreeMap<GroupId, u64> {
+        let channels = self.channels.outgoing.iter();
+        let used = channels.filter(|(_, it)| it.first() < it.next);
+        used.map(|(to, it)| (*to, it.next)).collect()
+    }
+
+    /// The same for the channels that have messages for these message groups of a FIFO queue.
+    pub fn channel_ends_of_groups(
+        &self,
+        queue: &QueueKey,
+        groups: &[String],
+    ) -> BTreeMap<GroupId, u64> {
+        let mut ends = self.channel_ends();
+        ends.retain(|to, _| groups.iter().any(|it| self.channels.carry(*to, queue, it)));
+        ends
+    }
+
+    /// The same for all messages for a queue. Scans all items.
+    pub fn channel_ends_of_queue(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
+        (self.channels).ends_of(|item| item.destinations().any(|it| **it == *queue))
+    }
+
+    /// The same for the copies of a spread queue. Scans all items.
+    pub fn channel_ends_of_copies(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
+        (self.channels).ends_of(|item| matches!(&item.kind, Kind::Copy(it) if it.0 == *queue))
+    }
+}
