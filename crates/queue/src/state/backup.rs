@@ -4,6 +4,10 @@ use super::State;
 use super::hash::stable_hash;
 use super::sessions::Sessions;
 use crate::cluster::members::Members;
+use crate::ids::MessageKey;
+
+/// A month of 100,000 messages a second. A partition has room for 256 such gaps; then they get smaller.
+const SKIPPED_NUMBERS: u64 = 1 << 38;
 
 impl State {
     /// A hash of everything that this group has learned from other groups, and of what they learn from the cluster's
@@ -28,6 +32,31 @@ impl State {
     pub fn forget_nodes(&mut self) {
         self.cluster.nodes.clear();
         self.sessions = Sessions::default();
+    }
+
+    /// Skips the sequence numbers that the FIFO queues and topics of the original may have issued since the backup.
+    pub fn skip_sequence_numbers(&mut self) {
+        let queues = self.partitions.iter().map(|(key, _)| key);
+        for queue in queues
+            .filter(|it| it.is_fifo())
+            .cloned()
+            .collect::<Vec<_>>()
+        {
+            if let Ok(partition) = self.partitions.find_mut(&queue) {
+                let next = partition.messages.next_key();
+                partition.messages.begin_at(MessageKey(
+                    next.0 + SKIPPED_NUMBERS.min(next.remaining() / 2),
+                ));
+            }
+        }
+        let topics = self.topics.iter().map(|(key, _)| key);
+        for topic in topics
+            .filter(|it| it.is_fifo())
+            .cloned()
+            .collect::<Vec<_>>()
+        {
+            self.topics.order_of(&topic).skip(SKIPPED_NUMBERS);
+        }
     }
 
     /// Makes this the own group of a new cluster, whose queue groups are all on one node. It records its members when it

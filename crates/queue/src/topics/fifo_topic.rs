@@ -29,6 +29,10 @@ impl TopicOrder {
         }
     }
 
+    pub(crate) fn skip(&mut self, numbers: u64) {
+        self.next += numbers;
+    }
+
     pub(super) fn deduplication(&self) -> &Deduplication {
         &self.deduplication
     }

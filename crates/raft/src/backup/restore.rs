@@ -151,6 +151,7 @@ impl<F: DiskFile> CheckedBackup<F> {
             world.disk().create_dir_all(snapshots).await?;
             for (group, mut applied) in (0..).map(GroupId).zip(self.groups) {
                 applied.state.forget_nodes();
+                applied.state.skip_sequence_numbers();
                 if group == GroupId::CLUSTER {
                     let kept = applied.state.access_keys().cluster_id();
                     let kept = kept.filter(|_| is_injected(Bug::RestoreKeepsClusterId));
