@@ -14,6 +14,7 @@ use zonemq_queue::ids::{self, QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Leadership};
 
+use super::balance::Balance;
 use super::lines::Lines;
 use super::route::Route;
 use super::ways::Ways;
@@ -36,6 +37,7 @@ pub(crate) struct Groups {
     pub(crate) news: watch::Sender<()>,
     /// The receivers of spread queues.
     pub(super) polls: Lines,
+    pub(super) balance: Mutex<Balance>,
     /// What other nodes reach.
     pub(super) ways: Mutex<Ways>,
     /// Until when the channels of each group count as lagging.
@@ -72,6 +74,7 @@ impl Groups {
             placed: watch::Sender::default(),
             news: watch::Sender::default(),
             polls: Lines::default(),
+            balance: Mutex::default(),
             ways: Mutex::default(),
             lagging: watch::Sender::default(),
             started: Instant::now(),

@@ -19,6 +19,11 @@ pub(super) enum Distance {
 pub(super) struct Preference(Distance, usize);
 
 impl Preference {
+    /// A partition on [crowded](super::balance) nodes gets sends only while all others are busy.
+    pub(super) fn of_crowded(open_requests: usize) -> Preference {
+        Preference(Distance::Far, open_requests + BUSY_REQUESTS)
+    }
+
     /// A busy partition counts as far, so under load all get the same number of open requests.
     pub(super) fn of(open_requests: usize, distance: impl FnOnce() -> Distance) -> Preference {
         let is_busy = open_requests >= BUSY_REQUESTS;

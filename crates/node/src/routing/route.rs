@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
@@ -75,6 +76,8 @@ pub(crate) struct Route {
     pub(crate) leadership: watch::Receiver<Leadership>,
     /// The latest report, and when it arrived.
     pub(crate) report: watch::Sender<Option<(Instant, Arc<GroupReport>)>>,
+    /// The messages that this node has sent to partitions there since then.
+    pub(super) sent_since_report: AtomicU64,
     replica: RwLock<Option<Arc<LeaderService>>>,
     /// Valid while there is no replica.
     pub(crate) absence: watch::Sender<Absence>,
@@ -97,6 +100,7 @@ impl Route {
             session,
             leadership,
             report: watch::Sender::default(),
+            sent_since_report: AtomicU64::default(),
             replica: RwLock::default(),
             absence: watch::Sender::default(),
             start_empty: Notify::new(),
@@ -146,6 +150,7 @@ impl Route {
             .current_report()
             .is_none_or(|it| it.term <= report.term)
         {
+            self.sent_since_report.store(0, Ordering::Relaxed);
             self.report
                 .send_replace(Some((Instant::now(), Arc::new(report))));
         }

@@ -1,5 +1,7 @@
 //! What each request means for a spread queue, except for receives (`polls.rs`) and FIFO sends (`fifo_sends.rs`).
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::{Instant, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
@@ -219,9 +221,11 @@ impl Partitions<'_> {
         }
     }
 
-    /// Prefers partitions that are led nearby, until they are busy. Then all are alike: a slow partition has more open
-    /// requests, and so gets fewer new ones. Every node stores the cluster's own group, so that is the last resort.
+    /// Prefers partitions that are led nearby, until they are busy or their nodes are crowded. Among busy ones, a slow
+    /// partition has more open requests, and so gets fewer new ones.
+    /// Every node stores the cluster's own group, so that is the last resort.
     async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
+        let crowded = self.router.crowded_groups(self.queue);
         let cost = |route: &&Route| {
             let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
             let open = route.session.open_requests();
@@ -229,7 +233,11 @@ impl Partitions<'_> {
                 is_full,
                 self.is_at_in_flight_limit(route),
                 route.id.0 == 0,
-                Preference::of(open, || self.router.distance_to(route)),
+                if crowded.contains(&route.id.0) {
+                    Preference::of_crowded(open)
+                } else {
+                    Preference::of(open, || self.router.distance_to(route))
+                },
             )
         };
         let choose = || {
@@ -243,7 +251,11 @@ impl Partitions<'_> {
         {
             return reply;
         }
-        done(self.attempt_while_served(choose(), command).await?)
+        let route = choose();
+        route
+            .sent_since_report
+            .fetch_add(command.new_messages() as u64, Relaxed);
+        done(self.attempt_while_served(route, command).await?)
     }
 
     /// The home is purged last, and only then does the cooldown begin. So the retry of a purge that has failed repeats all
