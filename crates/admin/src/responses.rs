@@ -102,6 +102,9 @@ pub struct Status {
     /// For each group, the last time that it has done so since its start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hand_overs: Vec<HandOver>,
+    /// Whether it finds a way around a cut link even without queue groups.
+    #[serde(default)]
+    pub takes_detours: bool,
     /// The replicas of this node, that of the cluster's own group first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,

@@ -35,6 +35,9 @@ pub struct Fault {
     /// While it is active, leadership does not leave a slow zone. Scenarios and lessons set this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_leaders: bool,
+    /// While it is active, a node without queue groups looks for no way around a cut link. They set this too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_detours: bool,
 }
 
 /// The effect of a fault on one link, disk, set of clients, or on queues.

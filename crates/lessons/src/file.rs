@@ -70,6 +70,8 @@ struct WrittenLesson {
     any_size: bool,
     voters: Option<u8>,
     entries_per_message: Option<NonZero<u8>>,
+    #[serde(default)]
+    take_detours: bool,
     code: Option<String>,
     seed: Option<u64>,
     without: Option<Rule>,
@@ -151,6 +153,7 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
         nodes: (!written.any_size).then_some(voters.into()),
         voters,
         entries_per_message: written.entries_per_message,
+        takes_detours: written.take_detours,
         code: written.code,
         is_simulated: written.without.is_some()
             || written.entries_per_message.is_some()

@@ -30,6 +30,9 @@ pub struct Lesson {
     pub code: Option<String>,
     /// Whether only the simulator can run it. Everybody else shows its recording.
     pub is_simulated: bool,
+    /// Whether nodes find a way around a cut link to their leader.
+    #[serde(skip)]
+    pub takes_detours: bool,
     pub picture: Picture,
     /// The seed of the simulation.
     #[serde(skip)]

@@ -177,6 +177,7 @@ pub enum TopicSignatures {
 
 /// Configuration of one node.
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct NodeConfig {
     /// Records what the node does. It outlives the node if its owner keeps a clone.
     pub recorder: Recorder,
@@ -245,6 +246,8 @@ pub struct NodeConfig {
     pub spreading: Option<Spreading>,
     /// Whether a leader hands over to a voter that would commit much sooner.
     pub leaves_slow_zones: bool,
+    /// Whether requests go through another node if the link to the leader is cut. With queue groups, they always do.
+    pub takes_detours: bool,
     /// How long a request may wait for a leader and a majority before it fails with 503.
     pub request_timeout: Duration,
     /// The account of callers whose access key is not an account id.

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 
 use axum::Router;
@@ -18,6 +19,7 @@ use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
+use zonemq_raft::Lease;
 
 use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
@@ -30,6 +32,9 @@ use crate::fault_injection::client_requests::{apply_request_faults, apply_respon
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::http::refusal::Refusal;
 use crate::metrics::endpoint;
+use crate::regional::caller::Routed;
+use crate::regional::leases::RouterLeases;
+use crate::routing::resumable::Resumable;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
 use crate::status::{health, node_status, survey};
@@ -43,16 +48,20 @@ pub(crate) struct Endpoints {
     node: Arc<ApiContext>,
     own: TowerToHyperService<Router>,
     router_keys: Vec<RouterKey>,
+    router_leases: Arc<RouterLeases>,
 }
 
 impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
-        let own = TowerToHyperService::new(own_endpoints(node, console));
+        let session = node.api.router.groups.of_cluster().session.id();
+        let router_leases = Arc::new(RouterLeases::new(session.0));
+        let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {
             router_keys: router_keys.collect(),
             node: node.api.clone(),
             own,
+            router_leases,
         }
     }
 
@@ -66,6 +75,10 @@ impl Endpoints {
             Ok(caller) => caller,
             Err(error) => return forbidden(&error),
         };
+        let routed = request.extensions().get::<Routed>().copied();
+        let lease = routed
+            .and_then(|it| it.grant)
+            .map(|it| self.router_leases.renew(it));
         let (ip, other_services) = (caller.ip().to_canonical(), Forwarding::of(&self.node));
         if let Some(to) = other_services
             .as_ref()
@@ -85,7 +98,9 @@ impl Endpoints {
             // Without the HTTP router, since nearly all requests come here.
             let faults = self.node.config.faults.as_ref();
             apply_request_faults(faults).await;
-            let mut answer = handler::handle(&self.node, ip, request).await;
+            let receive = routed.and_then(|it| it.receive);
+            let handling = pin!(handler::handle(&self.node, ip, request));
+            let mut answer = Lease::scope(lease, Resumable::scope(receive, handling)).await;
             if let Some(to) = other_services
                 && let Some(Unserved(request)) = answer.extensions_mut().remove()
             {
@@ -110,7 +125,7 @@ impl Endpoints {
             return forbidden(&heard);
         }
         request.extensions_mut().insert(ConnectInfo(caller));
-        let Ok(answer) = self.own.call(request).await;
+        let Ok(answer) = Lease::scope(lease, self.own.call(request)).await;
         answer.map(Either::Right)
     }
 }
@@ -134,7 +149,7 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 }
 
 /// Each of these paths is also in the table of `path_permissions`.
-fn own_endpoints(node: &Contexts, console: Router) -> Router {
+fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLeases>) -> Router {
     let (config, admin) = (&node.api.config, &node.admin);
     Router::new()
         .route("/health", get(health::health))
@@ -159,7 +174,11 @@ fn own_endpoints(node: &Contexts, console: Router) -> Router {
         .merge(membership::endpoints::routes(&node.membership))
         .merge(scale::routes(admin))
         .merge(certificates::routes(&node.secrets))
-        .merge(regional::probe::routes(&node.status, &node.secrets))
+        .merge(regional::probe::routes(
+            &node.status,
+            &node.secrets,
+            router_leases,
+        ))
         .merge(clock::routes(config.clock_command, &admin.router))
         .merge(reset::routes(&node.api))
         .merge(recovery::routes(admin))

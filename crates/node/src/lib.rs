@@ -116,6 +116,7 @@ pub use zonemq_queue::command::Cooldown;
 pub use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 pub use zonemq_queue::ids::QueueKey;
 pub use zonemq_queue::spread::Spreading;
+pub use zonemq_raft::Lease;
 pub use zonemq_raft::LinkKey;
 pub use zonemq_raft::backup::{BackupError, BackupReader, BackupSummary, RESTORED_NODE};
 pub use zonemq_recording::Recorder;

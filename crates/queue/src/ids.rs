@@ -192,3 +192,21 @@ pub struct RequestId {
     /// The number of the request in its session, from 1.
     pub sequence: u64,
 }
+
+impl RequestId {
+    const RESUMABLE: u64 = 1 << 62;
+
+    /// The id of a receive that can move from node to node. The next 65,535 numbers belong to it as well.
+    #[must_use]
+    pub fn to_resumable(self) -> RequestId {
+        RequestId {
+            sequence: RequestId::RESUMABLE | self.sequence << 16,
+            ..self
+        }
+    }
+
+    /// Whether it is such an id.
+    pub fn is_resumable(self) -> bool {
+        self.sequence / RequestId::RESUMABLE == 1
+    }
+}

@@ -15,5 +15,5 @@ pub const BUNDLED: &[(&str, &str)] = files! {
     "disk-rolled-back" "node-replaced" "two-changes" "joined-and-restarted" "learner-behind" "three-to-five"
     "addresses-changed" "old-addresses" "slow-leader" "stalled" "lossy" "leader-clock-ahead" "clocks"
     "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-synced" "memory-fills" "small-node"
-    "overload" "swarm"
+    "overload" "overload-in-groups" "given-up" "applications-upgraded" "swarm"
 };

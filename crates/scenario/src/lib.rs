@@ -31,4 +31,4 @@ pub use single::{PREFIX, of_kind};
 pub use target::{InvalidTarget, Member, Members, Target, TargetError};
 pub use validation::{ClusterNames, Impossible};
 pub use variation::{Variant, Variation, VariationError, variants};
-pub use workload::{Load, Pace, Role, Workload};
+pub use workload::{ClientAddress, Load, Pace, Role, Workload};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZero;
 use std::time::Duration;
 
 use serde::de::{self, Unexpected, Visitor};
@@ -46,6 +47,7 @@ pub struct Scenario {
 /// Number of zones, of nodes in each, and of queue groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "WrittenSize")]
+#[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
 pub struct Size {
     /// Zones are called `a`, `b`, and so on.
     pub zones: u8,
@@ -59,11 +61,14 @@ pub struct Size {
     pub leaves_slow_zones: bool,
     /// Whether nodes record the end of their log before each acknowledgement, as with `--sync-end-mark`.
     pub sync_end_mark: bool,
+    /// Whether nodes without queue groups find a way around a cut link, as they do outside of scenarios.
+    pub takes_detours: bool,
 }
 
 /// The form in the file, before it is checked.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
+#[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
 struct WrittenSize {
     zones: Option<u8>,
     nodes_per_zone: Option<u8>,
@@ -73,6 +78,8 @@ struct WrittenSize {
     leave_slow_zones: bool,
     #[serde(default)]
     sync_end_mark: bool,
+    #[serde(default)]
+    take_detours: bool,
     queue_groups: Option<u32>,
 }
 
@@ -97,6 +104,7 @@ impl TryFrom<WrittenSize> for Size {
             spreads_busy_queues: written.spread_busy_queues,
             leaves_slow_zones: written.leave_slow_zones,
             sync_end_mark: written.sync_end_mark,
+            takes_detours: written.take_detours,
         })
     }
 }
@@ -110,6 +118,7 @@ impl Default for Size {
             spreads_busy_queues: false,
             leaves_slow_zones: false,
             sync_end_mark: false,
+            takes_detours: false,
         }
     }
 }
@@ -145,6 +154,7 @@ impl Default for Store {
 /// The time in which clients send and faults happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
 pub struct RunLength {
     /// Its length.
     #[serde(deserialize_with = "seconds")]
@@ -156,6 +166,10 @@ pub struct RunLength {
     pub progress: bool,
     /// Whether a simulation must also serve or refuse each call in time, while memory or throttled disks are the limit.
     pub backpressure: bool,
+    /// Whether the judge checks that requests with a server error do not take effect much later.
+    pub requests_expire: bool,
+    /// In a simulation, all nodes begin with a build that knows this rules version, and get the newest when they restart.
+    pub upgrade_from: Option<NonZero<u16>>,
 }
 
 impl Default for RunLength {
@@ -165,6 +179,8 @@ impl Default for RunLength {
             surprises: true,
             progress: false,
             backpressure: false,
+            requests_expire: false,
+            upgrade_from: None,
         }
     }
 }

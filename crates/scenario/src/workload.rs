@@ -245,6 +245,27 @@ pub struct Load {
     pub message_groups: Option<u64>,
     /// Whether the seed of a simulation draws an [application](crate::Application), which replaces all of the above.
     pub drawn: bool,
+    /// Where clients send their requests.
+    pub address: ClientAddress,
+}
+
+/// The address that clients use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClientAddress {
+    /// That of the node in their zone, or of the next one after a failure.
+    Zone,
+    /// That of the regional router.
+    Regional,
+    /// Every second client uses the router.
+    Both,
+}
+
+impl ClientAddress {
+    /// Whether the client with this number, from 0, uses the router.
+    pub fn is_regional(self, client: usize) -> bool {
+        self == ClientAddress::Regional || (self == ClientAddress::Both && client % 2 == 1)
+    }
 }
 
 /// When a sender sends its next request.
@@ -314,6 +335,7 @@ impl Default for Load {
             high_throughput: false,
             message_groups: None,
             drawn: false,
+            address: ClientAddress::Zone,
         }
     }
 }

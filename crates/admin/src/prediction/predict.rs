@@ -211,10 +211,14 @@ fn zones(after: &ClusterView, leaders: &[u64]) -> Vec<ZoneOutlook> {
         if !after.takes_clients(node.id) || leaders.is_empty() {
             continue;
         }
-        // Requests take one hop to the leader: no third node forwards them.
+        // A third node can pass requests on.
         let reached = leaders
             .iter()
-            .filter(|leader| after.connected(node.id, **leader))
+            .filter(|leader| {
+                after
+                    .ids()
+                    .any(|via| after.connected(node.id, via) && after.connected(via, **leader))
+            })
             .count();
         if reached == leaders.len() {
             outlook.served_by.push(node.id);

@@ -1,5 +1,7 @@
 //! What a fault means for clients at the regional address.
 
+use zonemq_faults::Effect;
+
 use super::cluster_view::ClusterView;
 use super::predict::{Prediction, either};
 
@@ -12,6 +14,20 @@ pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String
         .collect();
     serving.sort_unstable();
     let leaders = prediction.leadership.leaders();
+    let loses_responses = |id: u64| {
+        let mut rules = after.effects.iter().filter_map(|effect| match effect {
+            Effect::Clients { node, rule } if *node == id => Some(rule),
+            _ => None,
+        });
+        !after.takes_clients(id) && rules.all(|it| it.requests.is_open())
+    };
+    if let [leader] = *leaders
+        && loses_responses(leader)
+    {
+        return format!(
+            "The regional address goes on with n{leader}, so its clients get no responses."
+        );
+    }
     if !leaders.is_empty() && leaders.iter().all(|id| serving.contains(id)) {
         serving = leaders.to_vec();
     }

@@ -41,6 +41,7 @@ struct InjectedFault {
     effects: Vec<Effect>,
     until: Option<Instant>,
     keeps_leaders: bool,
+    forbids_detours: bool,
 }
 
 impl ActiveFaults {
@@ -68,6 +69,10 @@ impl ActiveFaults {
 
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
         self.chaos.as_deref()
+    }
+
+    pub(crate) fn forbid_detours(&self) -> bool {
+        self.posted.lock().values().any(|it| it.forbids_detours)
     }
 
     /// Whether one of them forbids that leadership leaves a slow zone.
@@ -137,6 +142,7 @@ impl ActiveFaults {
             effects: fault.effects,
             until: left.map(|left| Instant::now() + left),
             keeps_leaders: fault.keeps_leaders,
+            forbids_detours: fault.forbids_detours,
         };
         posted.insert(number, fault);
         self.apply_effects(&posted);
@@ -196,6 +202,7 @@ impl ActiveFaults {
                 effects: fault.effects.clone(),
                 left_millis: fault.until.map(left),
                 keeps_leaders: fault.keeps_leaders,
+                forbids_detours: fault.forbids_detours,
             })
             .filter(|fault| fault.left_millis != Some(0))
             .collect()
@@ -298,6 +305,7 @@ mod tests {
             }],
             left_millis,
             keeps_leaders: false,
+            forbids_detours: false,
         }
     }
 

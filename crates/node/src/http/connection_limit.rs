@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use hyper::header::HeaderName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -36,6 +37,11 @@ impl ConnectionUsage {
         self.limit
     }
 }
+
+/// A response with this header is that to a probe. The server fills in the number of connections that it could still
+/// accept, and keeps this one open even if there are none.
+pub(crate) const FREE_CONNECTIONS: HeaderName =
+    HeaderName::from_static("x-zonemq-free-connections");
 
 /// Held as long as the connection is open.
 pub(crate) type ConnectionPermit = OwnedSemaphorePermit;

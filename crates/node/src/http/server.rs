@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_world::Listener;
 
-use super::connection_limit::ConnectionLimit;
+use super::connection_limit::{ConnectionLimit, FREE_CONNECTIONS};
 use super::connection_memory::LimitedStream;
 use super::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
 use super::tls_acceptor::{ClientStream, TlsDetector};
@@ -73,8 +73,8 @@ pub(crate) async fn serve<L, A, F, B>(
                     permit = connection_limit.acquire() => permit,
                     _ = stopping.wait_for(|stopping| *stopping) => break,
                 };
-                let stream =
-                    LimitedStream::new(stream, connection_limit.usage().open(), responses.clone());
+                let usage = connection_limit.usage();
+                let stream = LimitedStream::new(stream, usage.open(), responses.clone());
                 let stream = TimeoutStream::new(stream, connection_limit.clients_waiting());
                 let requests = stream.requests();
                 let stream: Box<dyn ClientStream> = Box::new(stream);
@@ -90,11 +90,13 @@ pub(crate) async fn serve<L, A, F, B>(
                         if transport == Transport::Tls {
                             request.extensions_mut().insert(transport);
                         }
-                        let pending = requests.begin();
+                        let (pending, usage) = (requests.begin(), usage.clone());
                         // Mapped, since an `async` block would be twice as large as its inner future, and thousands
                         // of receivers wait here.
                         answer(caller, request).map(move |mut answer| {
-                            if pending.closes_connection() {
+                            if let Some(free) = answer.headers_mut().get_mut(&FREE_CONNECTIONS) {
+                                *free = (usage.limit() - usage.open()).into();
+                            } else if pending.closes_connection() {
                                 let close = HeaderValue::from_static("close");
                                 answer.headers_mut().insert(CONNECTION, close);
                             }

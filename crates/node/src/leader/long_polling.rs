@@ -12,7 +12,7 @@ use zonemq_queue::command::Event;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Millis;
-use zonemq_raft::{PendingReply, QueueTime};
+use zonemq_raft::{Lease, PendingReply, QueueTime};
 
 use super::alarms::Alarms;
 use super::announcements::Announcements;
@@ -50,6 +50,7 @@ struct WaitLists {
 pub(crate) struct Offer {
     pub(crate) poll: LongPoll,
     pub(crate) deadline: Instant,
+    pub(crate) lease: Option<Lease>,
 }
 
 /// What a woken receiver gets: the reply to come, if its receive is proposed already.

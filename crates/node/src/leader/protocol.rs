@@ -34,6 +34,21 @@ pub(crate) enum LeaderRequest {
 }
 
 impl LeaderRequest {
+    /// The part of it that may enter the log.
+    pub(crate) fn proposal_mut(&mut self) -> Option<&mut Request> {
+        match self {
+            LeaderRequest::Execute(request)
+            | LeaderRequest::ExecuteFor(_, request)
+            | LeaderRequest::ExecutePart(_, request)
+            | LeaderRequest::ToPartition(_, _, request) => Some(request),
+            LeaderRequest::LongPoll(poll) => Some(&mut poll.request),
+            LeaderRequest::Check(..)
+            | LeaderRequest::Wait(_)
+            | LeaderRequest::CatchUp(_)
+            | LeaderRequest::AwaitChannels(..) => None,
+        }
+    }
+
     /// The queue of this group that it is about.
     pub(super) fn queue(&self) -> Option<&QueueKey> {
         match self {

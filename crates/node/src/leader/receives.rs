@@ -11,7 +11,7 @@ use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
-use zonemq_raft::{Attached, ProposeError};
+use zonemq_raft::{Attached, Lease, ProposeError};
 
 use super::announcements::Announcement;
 use super::long_polling::{Offer, Waiter, Wakeup};
@@ -110,7 +110,11 @@ impl LeaderService {
             queue.clone(),
             self.deadline(queue, *wait_time, poll.waited_millis),
         );
-        let offer = Arc::new(Offer { poll, deadline });
+        let offer = Arc::new(Offer {
+            poll,
+            deadline,
+            lease: Lease::current(),
+        });
         let LongPoll {
             request,
             node,
@@ -195,12 +199,13 @@ impl LeaderService {
                 if let Command::ReceiveMessages { max_messages, .. } = request.command
                     && Instant::now() < offer.deadline
                     && self.group.can_reach(*node)
+                    && offer.lease.as_ref().is_none_or(Lease::is_valid)
                     && by.as_deref().is_none_or(is_allowed)
                 {
                     let (receive, reply) = Attached::new(request.clone());
                     // This fails if the receiver has just left.
                     if wake.send(Some(reply)).is_ok() {
-                        receives.push(receive);
+                        receives.push(receive.with_lease(offer.lease.clone()));
                         messages = messages.saturating_sub(max_messages.into());
                     }
                 }
@@ -282,7 +287,8 @@ impl LeaderService {
                     return Err(ProposeError::NotLeader { leader: changed.ok().and_then(|now| now.leader) });
                 }
             }
-            if node.is_some_and(|node| !self.group.can_reach(node)) {
+            let may_be_gone = Lease::current().is_some_and(|it| !it.is_valid());
+            if node.is_some_and(|node| may_be_gone || !self.group.can_reach(node)) {
                 self.waiters.wake(queue, 1);
                 return Ok(End::AskAgain);
             }
@@ -346,6 +352,19 @@ impl LeaderService {
             Readiness::Now => LeaderReply::Ready,
             Readiness::At(_) | Readiness::Empty | Readiness::NoQueue => LeaderReply::nothing(),
         })
+    }
+
+    /// All attempts of a [resumable](RequestId::is_resumable) receive come with its first id. This skips the ids whose
+    /// stored replies have no messages, and would be repeated for ever.
+    pub(super) async fn choose_id(&self, request: &mut Request) -> Result<(), ProposeError> {
+        self.ensure_current().await?;
+        while self
+            .group
+            .read(|state| state.has_reply_without_messages(request.id))
+        {
+            request.id.sequence += 1;
+        }
+        Ok(())
     }
 
     pub(super) fn has_reply(&self, id: RequestId) -> bool {

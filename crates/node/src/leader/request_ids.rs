@@ -46,6 +46,10 @@ impl Session {
         Session::new(self.id.0)
     }
 
+    pub(crate) fn id(&self) -> SessionId {
+        self.id
+    }
+
     /// The number of open requests, without long polls.
     pub(crate) fn open_requests(&self) -> usize {
         self.numbers.lock().open.len()
@@ -89,6 +93,10 @@ pub(crate) struct LoneTicket {
 }
 
 impl LoneTicket {
+    pub(crate) fn id(&self) -> RequestId {
+        self.id
+    }
+
     /// The request to propose. Retries have the same id.
     pub(crate) fn request(&self, command: Command) -> Box<Request> {
         Box::new(Request {

@@ -62,13 +62,19 @@ pub(crate) struct LeaderService {
 
 impl LeaderService {
     /// Executes a request, and counts the messages in it. Fails as soon as this node does not lead any more.
-    pub(crate) async fn serve(&self, request: LeaderRequest) -> Result<LeaderReply, ProposeError> {
+    pub(crate) async fn serve(
+        &self,
+        mut request: LeaderRequest,
+    ) -> Result<LeaderReply, ProposeError> {
         if let Some(cluster) = &self.cluster_group {
             if let LeaderRequest::CatchUp(index) = request {
                 Box::pin(cluster.until_applied(index)).await;
             }
             Box::pin(self.prepare_queue_group(cluster)).await?;
             self.refuse_if_set_back(request.queue())?;
+        }
+        if let Some(request) = request.proposal_mut().filter(|it| it.id.is_resumable()) {
+            self.choose_id(request).await?;
         }
         let is_part = matches!(request, LeaderRequest::ExecutePart(..));
         let mut known = None;

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::context::PlacementContext;
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::routing::reports::REPORTS;
+use crate::routing::route::REPORT_TTL;
 use crate::space::disk::check_pause;
 
 /// News that comes together is reported together.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
+const DETOUR_PAUSE: Duration = Duration::from_millis(500);
 
 /// Runs until the node stops.
 pub(super) async fn run(node: Arc<PlacementContext>) {
@@ -42,6 +45,33 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
             _ = news.changed() => sleep(SHORTEST_PAUSE).await,
             _ = placed.changed() => {}
         }
+    }
+}
+
+/// Without queue groups, only a node that hears no leader sends reports: the answers tell it of a detour. Ends when there are
+/// queue groups.
+pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
+    let (groups, config) = (&node.groups, &node.config);
+    while config.takes_detours && !groups.is_sharded() {
+        let is_wanted = !groups.cluster().status().has_working_leader()
+            && node.router.rules().deliver_to_owners()
+            && !config
+                .faults
+                .as_ref()
+                .is_some_and(ActiveFaults::forbid_detours);
+        if is_wanted {
+            let encoded = node.router.reports.encoded();
+            let others = node.member_list.replicas(&groups.cluster().members());
+            for other in others.into_iter().filter(|it| *it != config.id) {
+                let (node, encoded) = (node.clone(), encoded.clone());
+                tokio::spawn(timeout(REPORT_TTL, async move {
+                    send_report(&node, other, encoded).await;
+                }));
+            }
+        } else {
+            groups.forget_detour();
+        }
+        sleep(DETOUR_PAUSE).await;
     }
 }
 

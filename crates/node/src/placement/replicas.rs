@@ -46,7 +46,8 @@ impl Replicas {
             .filter(is_stored)
             .map(|(id, _)| id.0 as usize);
         let stored = stored.max().unwrap_or(0);
-        let mut tasks = JoinSet::new();
+        let (mut tasks, mut detours) = (JoinSet::new(), JoinSet::new());
+        detours.spawn(exchange::look_for_detours(node.clone()));
         loop {
             let groups = placed.borrow_and_update().placement().len().max(stored);
             if groups > 0 && tasks.is_empty() {

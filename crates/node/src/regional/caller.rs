@@ -1,18 +1,27 @@
 //! The header in which a router tells a node who has called it.
 //!
 //! ```text
-//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER HMAC
+//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [WAITED]]] HMAC
 //! ```
+//!
+//! Times are in milliseconds. Release 0.3 neither sends nor reads the words in brackets.
 //!
 //! Its name marks a request as proxied. So a node that cannot verify it, because it has no cluster key, never takes the
 //! router for a caller on its own machine.
 
+use std::fmt::Write;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, Request};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
+use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_raft::timing::millis;
 use zonemq_sqs::RouterPort;
+
+use super::leases::RouterGrant;
+use crate::routing::resumable::Resumable;
 
 const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
 
@@ -23,6 +32,18 @@ pub(super) struct Caller {
     pub(super) transport: Transport,
     /// The port that it has called.
     pub(super) port: u16,
+    pub(super) grant: Option<RouterGrant>,
+    /// Only together with a grant.
+    pub(super) receive: Option<Resumable>,
+}
+
+/// The extension of a request that has come through a router.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Routed {
+    /// The address of the router.
+    pub(super) peer: SocketAddr,
+    pub(crate) grant: Option<RouterGrant>,
+    pub(crate) receive: Option<Resumable>,
 }
 
 /// A request names a caller, but not with the signature of a router.
@@ -40,7 +61,22 @@ impl Caller {
             Transport::Tls => "tls",
             Transport::Plain => "plain",
         };
-        let claim = format!("{} {transport} {}", self.address, self.port);
+        let mut claim = format!("{} {transport} {}", self.address, self.port);
+        let receive = self.grant.and(self.receive);
+        let numbers = (self
+            .grant
+            .into_iter()
+            .flat_map(|it| [it.lease, it.at_millis, it.valid_millis]))
+        .chain(
+            receive
+                .into_iter()
+                .flat_map(|it| [it.id.session.0, it.id.sequence]),
+        )
+        .chain(receive.and_then(|it| it.waited).map(millis));
+        for number in numbers {
+            // Writing to a string cannot fail.
+            let _ = write!(claim, " {number}");
+        }
         let signature = key.map_or_else(|| "unsigned".to_owned(), |key| key.sign(&claim));
         // Addresses and digits are valid in a header. No node would accept the other value.
         let value = HeaderValue::try_from(format!("{claim} {signature}"));
@@ -48,17 +84,41 @@ impl Caller {
         request.headers_mut().insert(HEADER, value);
     }
 
-    fn verified(header: &HeaderValue, keys: &[RouterKey]) -> Option<Caller> {
+    /// Without keys, the signature is not checked.
+    fn read(header: &HeaderValue, keys: &[RouterKey]) -> Option<Caller> {
         let (claim, signature) = header.to_str().ok()?.rsplit_once(' ')?;
-        keys.iter().find(|key| key.has_signed(claim, signature))?;
+        if !keys.is_empty() {
+            keys.iter().find(|key| key.has_signed(claim, signature))?;
+        }
         let mut words = claim.split(' ');
+        let address = words.next()?.parse().ok()?;
+        let transport = match words.next()? {
+            "tls" => Transport::Tls,
+            _ => Transport::Plain,
+        };
+        let port = words.next()?.parse().ok()?;
+        let mut number = || words.next()?.parse::<u64>().ok();
+        let grant = number().and_then(|lease| {
+            Some(RouterGrant {
+                lease,
+                at_millis: number()?,
+                valid_millis: number()?,
+            })
+        });
+        let receive = number().and_then(|session| {
+            let id = RequestId {
+                session: SessionId(session),
+                sequence: number()?,
+            };
+            let waited = number().map(Duration::from_millis);
+            id.is_resumable().then_some(Resumable { id, waited })
+        });
         Some(Caller {
-            address: words.next()?.parse().ok()?,
-            transport: match words.next()? {
-                "tls" => Transport::Tls,
-                _ => Transport::Plain,
-            },
-            port: words.next()?.parse().ok()?,
+            address,
+            transport,
+            port,
+            grant,
+            receive,
         })
     }
 }
@@ -70,10 +130,21 @@ pub(crate) fn restore<B>(
     peer: SocketAddr,
     keys: &[RouterKey],
 ) -> Result<SocketAddr, UnknownRouter> {
-    let Some(header) = request.headers().get(HEADER).filter(|_| !keys.is_empty()) else {
+    let Some(header) = request.headers().get(HEADER) else {
         return Ok(peer);
     };
-    let caller = Caller::verified(header, keys).ok_or(UnknownRouter)?;
+    let caller = Caller::read(header, keys);
+    if let Some(Caller { grant, receive, .. }) = caller {
+        request.extensions_mut().insert(Routed {
+            peer,
+            grant,
+            receive,
+        });
+    }
+    if keys.is_empty() {
+        return Ok(peer);
+    }
+    let caller = caller.ok_or(UnknownRouter)?;
     request.headers_mut().remove(HEADER);
     request.extensions_mut().insert(caller.transport);
     request.extensions_mut().insert(RouterPort(caller.port));
@@ -103,6 +174,8 @@ mod tests {
             address: "[2001:db8::7]:9".parse().unwrap(),
             transport: Transport::Tls,
             port: 80,
+            grant: None,
+            receive: None,
         };
         caller.add_to(&mut request, key);
         request

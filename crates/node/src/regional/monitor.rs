@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::header::HOST;
-use axum::http::{HeaderValue, Request, Uri};
+use axum::http::{HeaderMap, HeaderValue, Request};
 use http_body_util::Full;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, watch};
@@ -15,20 +15,23 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_world::{Address, AnyNetwork};
+use zonemq_raft::RemoteClock;
+use zonemq_world::{Address, AnyWorld, Random, World};
 
 use super::caller::Caller;
-use super::probe::{CERTIFICATE_PATH, REPORT_PATH, SealedCertificate};
+use super::cluster_choice::ClusterChoice;
+use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use super::ranking::{Observation, Ranking, Reach};
-use super::upstream::Upstream;
+use super::upstream::{Probed, Upstream};
 use crate::http::client::Connection;
+use crate::http::connection_limit::FREE_CONNECTIONS;
 use crate::tls::certificate::ShownCertificate;
 
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
 /// With the pause before a probe and the grace after it, a node is left within a second.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
-/// A probe that takes this much longer may be lost, and gets a new connection.
-const LOST_AFTER: Duration = Duration::from_secs(1);
+/// A probe that takes this much longer may be lost, and gets a new connection. On a slow link, it must still renew the lease.
+const LOST_AFTER: Duration = Duration::from_millis(2_500);
 /// Far more than a report or a certificate.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// Far more than a cluster has.
@@ -44,10 +47,10 @@ pub(super) struct Choice {
 
 /// The task that keeps a [`Choice`] up to date.
 pub(super) struct Monitor {
-    pub(super) network: AnyNetwork,
+    pub(super) world: AnyWorld,
     /// Probed for ever, since all members that the router has learned of may go away.
     pub(super) first_nodes: Vec<Address>,
-    pub(super) key: Option<RouterKey>,
+    pub(super) keys: Arc<[RouterKey]>,
     pub(super) choice: watch::Sender<Choice>,
 }
 
@@ -57,7 +60,7 @@ impl Monitor {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
         let mut nodes: BTreeMap<Address, (Arc<Upstream>, AbortHandle)> = BTreeMap::new();
-        let mut members = Vec::new();
+        let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
         loop {
             let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
                 .chain(members.iter().take(MAX_MEMBERS))
@@ -70,16 +73,32 @@ impl Monitor {
             ranking.retain(|node| wanted.contains(node));
             for address in wanted {
                 nodes.entry(address.clone()).or_insert_with(|| {
-                    let node = Arc::new(Upstream::new(self.network.clone(), address.clone()));
-                    let probing = keep_probing(node.clone(), self.key.clone(), observe.clone());
+                    let node = Arc::new(Upstream::new(
+                        self.world.network().clone(),
+                        address.clone(),
+                        self.world.random().next_u64(),
+                    ));
+                    let probing = keep_probing(node.clone(), self.keys.clone(), observe.clone());
                     (node, probes.spawn(probing))
                 });
             }
             self.publish(&ranking, &nodes);
             // `observe` keeps the channel open.
-            let Some((address, observation)) = observations.recv().await else {
+            let Some((address, observation, way)) = observations.recv().await else {
                 return;
             };
+            if cluster.note(&address, &observation, members.contains(&address)) {
+                tracing::warn!(
+                    "all configured addresses belong to another cluster now, so requests go there"
+                );
+                (ranking, members) = Default::default();
+            }
+            let observation = cluster.admit(observation, members.contains(&address));
+            // A stranger gets no valid grant, so it executes no request that was meant for its predecessor.
+            if let (Observation::Reported(_), Some((node, _))) = (&observation, nodes.get(&address))
+            {
+                node.set_probed(way);
+            }
             ranking.note(address, observation, Instant::now());
             members = ranking.members().unwrap_or(members);
         }
@@ -95,20 +114,21 @@ impl Monitor {
             .collect(),
             problems: ranking.problems(),
         };
+        let has_started = ranking.len() >= nodes.len();
         // First, so that a client that retries at once gets another node.
         let before = self.choice.send_replace(choice);
         if let Some(node) = first.filter(|_| before.nodes.first().map(|it| &it.address) != first) {
             tracing::info!(%node, "requests go to this node");
         }
-        if first.is_none() && before.problems != ranking.problems() {
+        if first.is_none() && has_started && before.problems != ranking.problems() {
             tracing::warn!(
                 problems = ranking.problems(),
                 "no node accepts this router yet"
             );
         }
         for (address, (node, _)) in nodes {
-            node.close_idle(first == Some(address));
             let left = ranking.left(address, now);
+            node.close_idle(left.is_none() && order.contains(&address));
             if node.set_left(left) && left.is_some() {
                 let problems = ranking.problems();
                 tracing::warn!(node = %address, problems, "left a node that is down or cut off");
@@ -119,24 +139,57 @@ impl Monitor {
 
 async fn keep_probing(
     node: Arc<Upstream>,
-    key: Option<RouterKey>,
-    observe: mpsc::Sender<(Address, Observation)>,
+    keys: Arc<[RouterKey]>,
+    observe: mpsc::Sender<(Address, Observation, Probed)>,
 ) {
     let mut connection = None;
     // An error means that the monitor has ended, which ends this task too.
-    let announce =
-        async |observation| drop(observe.send((node.address.clone(), observation)).await);
+    let announce = async |observation, way| {
+        let _ = observe.send((node.address.clone(), observation, way)).await;
+    };
     loop {
-        let mut probe = pin!(get(&node, &mut connection, key.as_ref(), REPORT_PATH));
+        let mut probe = pin!(probe(&node, &mut connection, &keys));
         let result = if let Ok(result) = timeout(SILENT_AFTER, &mut probe).await {
             result
         } else {
             let silent = Observation::Silent("it does not respond".to_owned());
-            announce(silent.clone()).await;
+            announce(silent.clone(), Probed::default()).await;
             timeout(LOST_AFTER, probe).await.unwrap_or(Err(silent))
         };
-        announce(result.map_or_else(|problem| problem, Observation::Reported)).await;
+        match result {
+            Ok((report, probed)) => announce(Observation::Reported(report), probed).await,
+            Err(problem) => announce(problem, Probed::default()).await,
+        }
         sleep(PROBE_PAUSE).await;
+    }
+}
+
+/// Tries the keys in their order, since the node may have restarted with others.
+async fn probe(
+    node: &Upstream,
+    kept: &mut Option<Connection>,
+    keys: &[RouterKey],
+) -> Result<(Report, Probed), Observation> {
+    let mut key = 0;
+    loop {
+        let began = Instant::now();
+        let (report, headers): (Report, _) = match get(node, kept, keys.get(key), REPORT_PATH).await
+        {
+            Err(Observation::Refused(_)) if key + 1 < keys.len() => {
+                key += 1;
+                continue;
+            }
+            result => result?,
+        };
+        let probed = Probed {
+            key,
+            clock: report.clock_millis.map(RemoteClock::new),
+            round_trip: began.elapsed(),
+            free_connections: headers
+                .get(FREE_CONNECTIONS)
+                .and_then(|it| it.to_str().ok()?.parse().ok()),
+        };
+        return Ok((report, probed));
     }
 }
 
@@ -145,16 +198,18 @@ async fn get<T: DeserializeOwned>(
     node: &Upstream,
     kept: &mut Option<Connection>,
     key: Option<&RouterKey>,
-    path: &'static str,
-) -> Result<T, Observation> {
-    let mut request = Request::new(Full::default());
-    *request.uri_mut() = Uri::from_static(path);
+    path: &str,
+) -> Result<(T, HeaderMap), Observation> {
+    let request = Request::get(path).body(Full::default());
+    let mut request = request.map_err(|error| Observation::Refused(error.to_string()))?;
     (request.headers_mut()).insert(HOST, HeaderValue::from_static("localhost"));
     // An address without privileges. A node that requires TLS must answer too.
     let nobody = Caller {
         address: SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         transport: Transport::Tls,
         port: 0,
+        grant: node.grant(),
+        receive: None,
     };
     nobody.add_to(&mut request, key);
     kept.take_if(|connection| !connection.is_open());
@@ -167,7 +222,7 @@ async fn get<T: DeserializeOwned>(
     let body = connection.read(body, MAX_RESPONSE_BYTES).await;
     let body = body.map_err(Observation::Silent)?;
     *kept = Some(connection);
-    let read = serde_json::from_slice(&body).ok();
+    let read = serde_json::from_slice(&body).ok().zip(Some(head.headers));
     read.filter(|_| head.status.is_success()).ok_or_else(|| {
         let text: String = String::from_utf8_lossy(&body).chars().take(200).collect();
         Observation::Refused(format!(
@@ -178,23 +233,27 @@ async fn get<T: DeserializeOwned>(
     })
 }
 
-/// Asks the best node for a certificate until there is one, and serves it.
+/// Asks the best node for a certificate with these names until there is one, and serves it.
 pub(super) async fn fetch_certificate(
     choice: watch::Receiver<Choice>,
-    key: ClusterKey,
+    keys: Vec<ClusterKey>,
+    names: Vec<String>,
     shown: ShownCertificate,
 ) {
-    let (router_key, mut logged) = (RouterKey::new(&key), None);
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(names.iter().map(|it| ("name", it)))
+        .finish();
+    let (path, mut logged) = (format!("{CERTIFICATE_PATH}?{query}"), None);
     loop {
         let first = choice.borrow().nodes.first().cloned();
         if let Some(node) = first {
-            let mut connection = None;
-            let asking = get(&node, &mut connection, Some(&router_key), CERTIFICATE_PATH);
-            let sealed: Result<SealedCertificate, _> = tokio::select! {
+            let (mut connection, key) = (None, keys.get(node.key()).map(RouterKey::new));
+            let asking = get(&node, &mut connection, key.as_ref(), &path);
+            let sealed: Result<(SealedCertificate, _), _> = tokio::select! {
                 sealed = asking => sealed,
                 () = node.until_left(Reach::Majority) => Err(Observation::Silent(String::new())),
             };
-            match sealed.map(|sealed| sealed.open(&key)) {
+            match sealed.map(|(sealed, _)| keys.iter().find_map(|key| sealed.open(key))) {
                 Ok(Some(certificate)) => return shown.show(certificate),
                 Err(Observation::Refused(why)) if logged.as_ref() != Some(&why) => {
                     tracing::warn!(node = %node.address, why, "TLS is not available yet");

@@ -85,6 +85,11 @@ impl Ranking {
         }
     }
 
+    /// The number of nodes that were probed.
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn retain(&mut self, is_kept: impl Fn(&Address) -> bool) {
         self.0.retain(|node, _| is_kept(node));
     }
@@ -108,7 +113,11 @@ impl Ranking {
     /// The members according to the first node, if it reaches a majority. Others may have missed a change.
     pub(super) fn members(&self) -> Option<Vec<Address>> {
         let report = self.0.get(*self.order().first()?)?.report()?;
-        let known = self.0.keys().filter(|_| !report.reaches_majority).cloned();
+        let known = self
+            .0
+            .iter()
+            .filter(|(_, it)| it.is_ours && !report.reaches_majority)
+            .map(|(node, _)| node.clone());
         let reported = report.members.iter().filter_map(|it| it.parse().ok());
         Some(reported.chain(known).collect())
     }

@@ -1,9 +1,10 @@
 //! The server at the regional address. It sends each request to one node at most: if that may have executed it and
-//! does not respond, the client gets 503, and decides whether to repeat it.
+//! does not respond, the client gets 503, and decides whether to repeat it. Only a [waiting receive](Resumable) moves on.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header::EXPECT;
@@ -16,9 +17,10 @@ use http_body_util::Full;
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_sqs::{Denial, transport};
-use zonemq_world::{Address, AnyWorld, Listener, World};
+use zonemq_world::{Address, AnyWorld, Listener, Random, World};
 
 use super::caller::Caller;
 use super::monitor::{Choice, Monitor, fetch_certificate};
@@ -42,8 +44,16 @@ use crate::http::refusal::Refusal;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
+use crate::leader::request_ids::Session;
 use crate::memory_budget::MAX_BODIES_BYTES;
+use crate::routing::resumable::Resumable;
 use crate::tls::certificate::ShownCertificate;
+
+/// A receive is not resumed later than this: the longest wait time, and the default request timeout.
+const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
+const RESUME_PAUSE: Duration = Duration::from_millis(20);
+/// A receive whose lease has ended waits this long for a reply that is on its way.
+const LAST_REPLY: Duration = Duration::from_millis(500);
 
 /// The configuration of a [`RegionalRouter`].
 #[derive(Debug)]
@@ -52,8 +62,10 @@ pub struct RouterConfig {
     pub address: SocketAddr,
     /// The addresses for clients of some nodes. It learns of the others from them.
     pub nodes: Vec<Address>,
-    /// A key of the cluster, if that has any.
-    pub key: Option<ClusterKey>,
+    /// The keys of the cluster, if that has any. Each node gets the first one that it accepts.
+    pub keys: Vec<ClusterKey>,
+    /// Names for its certificate, besides its address.
+    pub host_names: Vec<String>,
     /// Whether it serves TLS too, with a certificate of the cluster's own authority. This needs the key.
     pub tls: bool,
     /// The limit of the process.
@@ -92,25 +104,33 @@ impl RegionalRouter {
             nodes: Vec::new(),
             problems: String::new(),
         });
-        let key = config.key.as_ref().map(RouterKey::new);
+        let keys: Arc<[_]> = config.keys.iter().map(RouterKey::new).collect();
         let monitor = Monitor {
-            network: world.network().clone(),
+            world: world.clone(),
             first_nodes: config.nodes,
-            key: key.clone(),
+            keys: keys.clone(),
             choice: publish,
         };
         let mut background = JoinSet::new();
         background.spawn(monitor.run());
-        let tls = config.key.filter(|_| config.tls).map(|key| {
+        let tls = (config.tls && !keys.is_empty()).then(|| {
+            let mut names = config.host_names;
+            names.extend((!address.ip().is_unspecified()).then(|| address.ip().to_string()));
             let shown = ShownCertificate::default();
-            background.spawn(fetch_certificate(choice.clone(), key, shown.clone()));
+            background.spawn(fetch_certificate(
+                choice.clone(),
+                config.keys,
+                names,
+                shown.clone(),
+            ));
             TlsDetector::new(shown).map_err(StartError::Tls)
         });
         let tls = tls.transpose()?;
         let forwarder = Arc::new(Forwarder {
+            receives: Arc::new(Session::new(world.random().next_u64())),
             world,
             port: address.port(),
-            key,
+            keys,
             choice,
             request_bodies: RequestBodies::new(MAX_BODIES_BYTES),
             responses: BodyMemory::new(MAX_BODIES_BYTES),
@@ -150,7 +170,9 @@ impl RegionalRouter {
 struct Forwarder {
     world: AnyWorld,
     port: u16,
-    key: Option<RouterKey>,
+    keys: Arc<[RouterKey]>,
+    /// Numbers the receives.
+    receives: Arc<Session>,
     choice: watch::Receiver<Choice>,
     request_bodies: RequestBodies,
     responses: BodyMemory,
@@ -235,32 +257,94 @@ impl Forwarder {
         request: &Request<Bytes>,
         needed: Reach,
     ) -> Result<Response<Content>, String> {
-        let (node, connection) = self.connect(needed).await?;
-        let caller = Caller {
-            address,
-            transport: transport(request),
-            port: self.port,
-        };
+        let (mut node, mut connection) = self.connect(needed).await?;
+        // A leader of release 0.3 could repeat an empty reply for as long as the receive keeps its id.
+        let is_resumable = needed == Reach::Majority
+            && is_receive(request)
+            && self
+                .choice
+                .borrow()
+                .nodes
+                .iter()
+                .all(|it| it.grant().is_some());
+        let (ticket, began) = (
+            is_resumable.then(|| self.receives.begin_alone()),
+            Instant::now(),
+        );
+        let mut waited = None;
+        loop {
+            let caller = Caller {
+                address,
+                transport: transport(request),
+                port: self.port,
+                grant: node.grant(),
+                receive: ticket.as_ref().map(|it| Resumable {
+                    id: it.id().to_resumable(),
+                    waited,
+                }),
+            };
+            let why = match self
+                .attempt(&node, connection, request, caller, needed)
+                .await
+            {
+                Ok(response) => return Ok(response),
+                Err(why) => format!(
+                    "The node at {} failed during this request ({why}). The request was not acknowledged, but may still \
+                     take effect; it may be sent again.",
+                    node.address
+                ),
+            };
+            if !is_resumable || began.elapsed() > LONGEST_RECEIVE {
+                return Err(why);
+            }
+            sleep(RESUME_PAUSE).await;
+            let next = self
+                .connect(needed)
+                .await
+                .ok()
+                .filter(|(it, _)| it.grant().is_some());
+            (node, connection) = next.ok_or(why)?;
+            waited = Some(began.elapsed());
+        }
+    }
+
+    /// After an error, the request is given up at this node: its connection is reset, and its lease runs out.
+    async fn attempt(
+        &self,
+        node: &Arc<Upstream>,
+        connection: Connection,
+        request: &Request<Bytes>,
+        caller: Caller,
+        needed: Reach,
+    ) -> Result<Response<Content>, String> {
         let mut request = request.clone().map(Full::new);
         // The body is already here.
         request.headers_mut().remove(EXPECT);
-        caller.add_to(&mut request, self.key.as_ref());
+        caller.add_to(&mut request, self.keys.get(node.key()));
+        let lease = caller.grant.map(|it| it.lease);
+        let has_no_lease = async {
+            node.until_lease_ends(caller.receive.and(lease)?).await;
+            Box::pin(sleep(LAST_REPLY)).await;
+            Some("another request there has failed".to_owned())
+        };
         let result = tokio::select! {
             biased;
-            result = exchange(&node, connection, request, needed, &self.responses) => result,
+            result = exchange(node, connection, request, needed, &self.responses) => result,
             () = node.until_left(needed) => Err("it is paused, or cut off".to_owned()),
+            Some(why) = has_no_lease => Err(why),
         };
-        result.map_err(|why| {
-            format!(
-                "The node at {} failed during this request ({why}). The request was not acknowledged, but may still \
-                 take effect; it may be sent again.",
-                node.address
-            )
-        })
+        if let (Err(_), Some(lease)) = (&result, lease) {
+            node.end_lease(lease);
+        }
+        result
     }
 
+    /// Full nodes come last. There, a request waits for its turn.
     async fn connect(&self, needed: Reach) -> Result<Connected, String> {
-        let nodes = self.choice.borrow().nodes.clone();
+        let mut nodes = self.choice.borrow().nodes.clone();
+        if nodes.first().is_some_and(|it| !it.has_room()) {
+            nodes.sort_by_cached_key(|it| !it.has_room());
+        }
         for node in nodes {
             let connection = tokio::select! {
                 biased;
@@ -278,9 +362,28 @@ impl Forwarder {
     }
 }
 
+/// Whether a request names the operation ReceiveMessage, and no other.
+fn is_receive(request: &Request<Bytes>) -> bool {
+    if let Some(target) = request.headers().get("x-amz-target") {
+        return target == "AmazonSQS.ReceiveMessage";
+    } else if request.body().len() as u64 > SMALL_BYTES {
+        return false;
+    }
+    let forms = [
+        request.uri().query().unwrap_or_default().as_bytes(),
+        request.body(),
+    ];
+    let mut actions = forms
+        .into_iter()
+        .flat_map(form_urlencoded::parse)
+        .filter(|(name, _)| name == "Action")
+        .peekable();
+    actions.peek().is_some() && actions.all(|(_, action)| action == "ReceiveMessage")
+}
+
 type Connected = (Arc<Upstream>, Connection);
 
-/// If this or a streamed response is dropped, the connection is closed, and the node sees that its client has hung up.
+/// If this or a streamed response is dropped, the connection is reset, and the node sees that its client has hung up.
 async fn exchange(
     node: &Arc<Upstream>,
     mut connection: Connection,

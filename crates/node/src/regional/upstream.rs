@@ -1,18 +1,22 @@
-//! A node as a router uses it: its idle connections, and whether to stop waiting for it.
+//! A node as a router uses it: its connections, its lease, and whether to stop waiting for it.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+use zonemq_raft::timing::millis;
+use zonemq_raft::{Grant, RemoteClock};
 use zonemq_world::{Address, AnyNetwork, Network};
 
+use super::leases::RouterGrant;
 use super::ranking::Reach;
 use crate::http::client::Connection;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Shorter than any time after which a node closes an idle connection. A request that crosses the close would fail.
 const MAX_IDLE: Duration = Duration::from_secs(5);
+const SPARE_CONNECTIONS: usize = 8;
 
 /// The most recently used one is last. There are at most as many as clients have had requests open at once.
 type Idle = Vec<(Instant, Connection)>;
@@ -23,16 +27,74 @@ pub(super) struct Upstream {
     idle: Mutex<Idle>,
     /// Its reach, while the router has left it.
     left: watch::Sender<Option<Reach>>,
+    /// The number of the current lease.
+    lease: watch::Sender<u64>,
+    probed: Mutex<Probed>,
+}
+
+/// What the last probe has found out about the way to a node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Probed {
+    /// The position of the router's key that it has accepted.
+    pub(super) key: usize,
+    pub(super) clock: Option<RemoteClock>,
+    pub(super) round_trip: Duration,
+    /// Without those that the router has opened since. Release 0.3 does not tell.
+    pub(super) free_connections: Option<usize>,
 }
 
 impl Upstream {
-    pub(super) fn new(network: AnyNetwork, address: Address) -> Upstream {
+    pub(super) fn new(network: AnyNetwork, address: Address, first_lease: u64) -> Upstream {
         Upstream {
             address,
             network,
             idle: Mutex::default(),
             left: watch::Sender::new(None),
+            lease: watch::Sender::new(first_lease),
+            probed: Mutex::default(),
         }
+    }
+
+    pub(super) fn set_probed(&self, probed: Probed) {
+        *self.probed.lock() = probed;
+    }
+
+    pub(super) fn key(&self) -> usize {
+        self.probed.lock().key
+    }
+
+    /// The grant for a request that is sent now, if the node knows leases.
+    pub(super) fn grant(&self) -> Option<RouterGrant> {
+        let probed = *self.probed.lock();
+        Some(RouterGrant {
+            at_millis: probed.clock?.millis(),
+            valid_millis: millis(Grant::now().across(probed.round_trip).valid_for),
+            lease: *self.lease.borrow(),
+        })
+    }
+
+    /// Stops renewing a lease, because a request under it is given up.
+    pub(super) fn end_lease(&self, number: u64) {
+        self.lease.send_if_modified(|current| {
+            let is_current = *current == number;
+            *current = current.wrapping_add(is_current.into());
+            is_current
+        });
+    }
+
+    pub(super) async fn until_lease_ends(&self, number: u64) {
+        // The sender lives as long as `self`.
+        let _ = self.lease.subscribe().wait_for(|it| *it != number).await;
+    }
+
+    /// Whether a request would get a connection at once, and leave some for operators.
+    pub(super) fn has_room(&self) -> bool {
+        !self.idle.lock().is_empty()
+            || self
+                .probed
+                .lock()
+                .free_connections
+                .is_none_or(|it| it > SPARE_CONNECTIONS)
     }
 
     /// An idle connection, or a new one.
@@ -47,7 +109,13 @@ impl Upstream {
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, String> {
-        let connecting = timeout(CONNECT_TIMEOUT, self.network.connect(&self.address));
+        if let Some(free) = &mut self.probed.lock().free_connections {
+            *free = free.saturating_sub(1);
+        }
+        let connecting = timeout(
+            CONNECT_TIMEOUT,
+            self.network.connect_abortive(&self.address),
+        );
         let stream = connecting.await.map_err(|_| "no connection in time")?;
         Connection::open(stream.map_err(|error| error.to_string())?).await
     }

@@ -1,13 +1,16 @@
 //! Forwards requests to the leader, and serves those of other nodes.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::CommandError;
-use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
+use zonemq_raft::{ForwardedRequest, GroupId, Lease, Peers, codec};
 
 use super::groups::Groups;
 use super::recovery_orders::{self, RECOVERY_ORDERS};
@@ -38,6 +41,9 @@ pub(super) async fn to_leader(
     request: LeaderRequest,
     relays: u8,
 ) -> Result<LeaderReply, String> {
+    Lease::until_valid()
+        .await
+        .map_err(|error| error.to_string())?;
     let relay = groups.relay_to(route).zip(relays.checked_sub(1));
     let (node, to, encoded) = match (relay, leader) {
         (Some((via, relays)), _) => (via, RELAYS, codec::encode(&(route.id.0, relays, request))),
@@ -95,6 +101,7 @@ pub(crate) async fn serve(
         group,
         request,
         mut reply,
+        lease,
     }) = forwarded.recv().await
     {
         if group == REPORTS {
@@ -112,16 +119,23 @@ pub(crate) async fn serve(
         }
         let relaying = (group == RELAYS).then(|| peers.clone());
         tokio::spawn(async move {
-            let answer = async {
+            let answer = pin!(async {
                 match &relaying {
                     Some(peers) => Box::pin(relay(&groups, peers, &request)).await,
                     None => answer(&groups, group, request).await,
                 }
+            });
+            let gone = async {
+                reply.closed().await;
+                if is_injected(Bug::LateRequestExecuted) {
+                    sleep(Duration::from_millis(10)).await;
+                }
             };
             let mut answer = tokio::select! {
-                answer = answer => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
-                // The other node does not wait any more: a receiver leaves the queue of waiting receivers.
-                () = reply.closed(), if !is_injected(Bug::GoneReceiverWaitsOn) => return,
+                // First, because the cancellation may have arrived together with the request.
+                biased;
+                () = gone, if !is_injected(Bug::GoneReceiverWaitsOn) => return,
+                answer = Lease::scope(lease, answer) => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
             };
             if let ForwardReply::Served(LeaderReply::Done(Err(error))) = &mut answer
                 && error.is_throttling()

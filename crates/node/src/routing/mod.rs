@@ -1,6 +1,7 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 
 mod all_groups;
+mod balance;
 pub(crate) mod channel_delivery;
 mod channel_requests;
 mod fifo_sends;
@@ -15,6 +16,7 @@ mod recovery_orders;
 mod references;
 pub(crate) mod reports;
 mod response_memory;
+pub(crate) mod resumable;
 mod retries;
 pub(crate) mod route;
 mod routed_request;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::try_join_all;
 use futures_util::stream::FuturesUnordered;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -13,8 +14,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
+use zonemq_raft::Lease;
 
 use super::partitions::{Partitions, done};
+use super::resumable::Resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{Router, Unavailable};
@@ -52,13 +55,18 @@ impl Router {
     }
 }
 
-impl Partitions<'_> {
+impl<'r> Partitions<'r> {
     /// The request has arrived at `since`.
     pub(super) async fn receive(
         self,
         command: &Command,
         since: Instant,
     ) -> Result<Reply, Unavailable> {
+        if Resumable::is_resumed()
+            && let Some(route) = Box::pin(self.find_stored_reply()).await?
+        {
+            return self.execute(route, command).await;
+        }
         let mut routes = self.in_turn();
         if matches!(
             command,
@@ -84,6 +92,24 @@ impl Partitions<'_> {
             }
             reply => done(reply),
         }
+    }
+
+    /// The partition from which a resumed receive has taken messages. Any request with its id gets the stored reply, and
+    /// follows an attempt that is on its way into the log. A partition that has been lost for a while is not asked.
+    async fn find_stored_reply(self) -> Result<Option<&'r Route>, Unavailable> {
+        let question = &Command::GetQueueUrl {
+            queue: self.queue.clone(),
+        };
+        let may_serve = |it: &&Route| {
+            it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it)
+        };
+        let replies = self.all().filter(may_serve).map(|route| async move {
+            let reply = self.attempt_while_served(route, question).await?;
+            Ok(done(reply)?
+                .is_ok_and(|it| it.has_messages())
+                .then_some(route))
+        });
+        Ok(try_join_all(replies).await?.into_iter().flatten().next())
     }
 
     /// A receive with an attempt id must go to the partition that has answered it before, if any has. Only one that has
@@ -144,6 +170,10 @@ impl Partitions<'_> {
                 _ = stopping.wait_for(|is_so| *is_so) => break,
                 group = place.next_ready() => group,
             };
+            if Lease::current().is_some_and(|it| !it.is_valid()) {
+                // This receiver may be gone, and waits for its lease first.
+                place.wake_another();
+            }
             // Boxed, since most of the time is spent waiting.
             let tried = Box::pin(self.try_partition(router.groups.route(group), command)).await;
             if let Ok(Some(reply)) = tried {

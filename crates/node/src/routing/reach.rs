@@ -40,7 +40,10 @@ impl Groups {
     }
 
     fn is_direct(&self, route: &Route, ways: &Ways) -> bool {
-        let answers = |it| it == self.cluster().me() || ways.answers(it, Instant::now());
+        // Without queue groups, followers send no reports that a leader could answer.
+        let answers = |it| {
+            it == self.cluster().me() || !self.is_sharded() || ways.answers(it, Instant::now())
+        };
         self.serves(route) && route.leader().is_some_and(answers)
     }
 
@@ -105,6 +108,13 @@ impl Groups {
         if is_news {
             self.news.send_replace(());
         }
+    }
+
+    /// Ends the detour to the cluster's own group, for a node that stops asking for ways.
+    pub(crate) fn forget_detour(&self) {
+        self.all_routes()[0]
+            .detour
+            .send_if_modified(|it| it.take().is_some());
     }
 
     /// Sends a report at once if a group that this node leads has begun to lag.

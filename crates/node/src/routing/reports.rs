@@ -157,7 +157,9 @@ impl Reports {
         let mut heard = self.heard.lock();
         heard.insert(report.node, (Instant::now(), report));
         heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
-        let is_any_full = heard.values().any(|(_, it)| it.disk.is_full);
+        // Without queue groups, no further report may come.
+        let is_any_full =
+            heard.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
         self.disk_monitor.note_any_full(is_any_full);
     }
 

@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::forwarding;
+use super::resumable::Resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -99,13 +100,14 @@ impl Router {
             }
             _ => None,
         };
-        let request = match with_new_id.as_ref().unwrap_or(routed).request() {
+        let mut request = match with_new_id.as_ref().unwrap_or(routed).request() {
             LeaderRequest::LongPoll(mut poll) if is_injected(Bug::LongPollUnderANewId) => {
                 poll.request = route.session.begin_alone().request(poll.request.command);
                 LeaderRequest::LongPoll(poll)
             }
             request => request,
         };
+        Resumable::identify(&mut request);
         forwarding::to_leader(
             (&self.groups, &self.peers),
             route,

@@ -18,6 +18,7 @@ use zonemq_raft::{Continuation, LogThrottle, Peers};
 use super::groups::Groups;
 use super::recovery_orders;
 use super::reports::Reports;
+use super::resumable::Resumable;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
 use crate::body_memory::BodyMemory;
@@ -122,6 +123,12 @@ impl Router {
         else {
             return self.dispatch(command, requester).await;
         };
+        if Resumable::is_resumed() && self.wait_time(queue, *wait_time) == Some(Seconds(0)) {
+            return Err(Unavailable::because(
+                "Another node failed during this receive. Messages that it may have received become visible again \
+                 after their visibility timeout. Try again.",
+            ));
+        }
         let receive = async {
             let (most, receive) = (u64::from(*max_messages), || {
                 self.dispatch(command, requester)
@@ -144,16 +151,20 @@ impl Router {
         }
     }
 
-    /// Waits for the wait time of a receive that begins now, and the request timeout.
-    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
-        let of_queue = || {
+    /// The wait time of a receive, as far as this node knows.
+    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Option<Seconds> {
+        requested.or_else(|| {
             let replica = self.groups.route_to_queue(queue).replica()?;
             replica.group.read(|state| state.receive_wait_time(queue))
-        };
-        let overdue = Instant::now() + self.request_timeout + ATTEMPT_FAILS_FIRST;
+        })
+    }
+
+    /// Waits for the wait time of a receive that arrives now, and the request timeout.
+    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
+        let overdue = Resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
         // Twice, because this node may not have applied a change of the queue's wait time yet.
         for _ in 0..2 {
-            sleep_until(overdue + longest_wait(requested.or_else(of_queue))).await;
+            sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
         }
     }
 
@@ -171,7 +182,7 @@ impl Router {
         {
             let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
-        let since = Instant::now();
+        let since = Resumable::start();
         loop {
             let directory = self.groups.directory();
             let home = command.group(directory);
@@ -257,7 +268,7 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let since = Instant::now();
+        let since = Resumable::start();
         let mut waits = should_wait_first(route, command, requester);
         if waits {
             self.groups.of_cluster().admission.admitted().await;

@@ -29,8 +29,8 @@ const NOT_YET: &str = "the cluster has no certificate authority yet: it is creat
 /// Pauses between attempts: the first, and the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
-/// The names and addresses by which clients reach a node.
-fn names(config: &NodeConfig) -> Vec<SanType> {
+/// The names and addresses by which clients reach a node, and `more`.
+fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
     let mut names = vec![
         "localhost".to_owned(),
         Ipv4Addr::LOCALHOST.to_string(),
@@ -49,7 +49,7 @@ fn names(config: &NodeConfig) -> Vec<SanType> {
     names.extend(public.map(str::to_owned));
 
     let mut all = Vec::new();
-    for name in names {
+    for name in names.into_iter().chain(more) {
         match subject_alt_name(&name) {
             Some(name) if all.contains(&name) => {}
             Some(name) => all.push(name),
@@ -75,7 +75,7 @@ pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: Sho
     let mut is_logged = false;
     loop {
         let issued = match cluster_authority(&node).await {
-            Ok(Some(authority)) => authority.issue(node.config.id, names(&node.config)),
+            Ok(Some(authority)) => authority.issue(node.config.id, names(&node.config, Vec::new())),
             // There is no majority yet, or some nodes run an earlier release.
             Ok(None) => {
                 if pause == longest && !is_logged {
@@ -111,10 +111,13 @@ async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
     authority.map(|it| (kind, it.certificate)).into_response()
 }
 
-/// A certificate with the names of this node, and its private key, in PEM form.
-pub(crate) async fn issue_for_router(node: &SecretsContext) -> Result<Secret<String>, Refusal> {
+/// A certificate with the names of a router and of this node, and its private key, in PEM form.
+pub(crate) async fn issue_for_router(
+    node: &SecretsContext,
+    of_router: Vec<String>,
+) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
-    let issued = authority.issue_pem("router", names(&node.config));
+    let issued = authority.issue_pem("router", names(&node.config, of_router));
     issued.map_err(Refusal::internal)
 }
 

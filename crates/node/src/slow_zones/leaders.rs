@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::responses::HandOver;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_raft::{Group, GroupId, RecentTimes, timing::millis};
+use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
 use zonemq_recording::EventKind;
 use zonemq_wal::Stats;
 
@@ -87,6 +87,8 @@ impl Term {
         let required = std::mem::replace(&mut self.last_log_index, group.status().last_log_index);
         let peers = &node.router.peers;
         let round_trip = peers.round_trip_to_majority(&members, |it| it.mean(now));
+        let large = time_to_majority(&members, |id| Some(peers.large_round_trip(id)));
+        let round_trip = round_trip.map(|it| it.max(large.unwrap_or_default()));
         if now >= self.began + RecentTimes::LATELY - PAUSE {
             let known = self.leader.shortest_round_trip.into_iter();
             self.leader.shortest_round_trip = known.chain(round_trip).min();
@@ -173,7 +175,8 @@ impl SlowZonesContext {
             times: &self.survey(&members.all_voters()),
         };
         let link = self.router.peers.round_trips(wanted, |it| it.range(now));
-        let is_near = link.is_some_and(|it| it.worst < NEAR);
+        let is_near =
+            link.is_some_and(|it| it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR);
         let was_never_slow = voters
             .times
             .get(&wanted)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
+use zonemq_raft::TimeRange;
 use zonemq_wal::Stats;
 
 use super::context::SlowZonesContext;
@@ -17,6 +18,8 @@ use crate::space::decision::FreeSpace;
 const PAUSE: Duration = Duration::from_millis(500);
 /// The pause while somebody does. It is shorter than TCP's retransmission timeout, so each lost packet shows.
 const SHORT_PAUSE: Duration = Duration::from_millis(150);
+/// The pause between two large pings, which show a narrow link.
+const LARGE_PAUSE: Duration = Duration::from_secs(3);
 /// How long a question keeps the measurements going. The next one may be delayed by a lossy link.
 const WANTED_FOR: Duration = Duration::from_secs(8);
 
@@ -44,7 +47,7 @@ impl Syncs {
 /// Runs until the node stops.
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let (router, mut syncs) = (&node.router, Syncs::default());
-    let mut due = Instant::now();
+    let (mut due, mut large_due) = (Instant::now(), Instant::now());
     loop {
         let now = Instant::now();
         let is_wanted = {
@@ -59,8 +62,15 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
         let voters: BTreeSet<u64> = replicas
             .flat_map(|it| it.group.members().all_voters())
             .collect();
+        let is_large_due = now >= large_due && !voters.is_empty();
+        if is_large_due {
+            large_due = now + LARGE_PAUSE;
+        }
         for voter in voters {
             router.peers.measure_round_trip(voter);
+            if is_large_due {
+                router.peers.measure_large_round_trip(voter);
+            }
         }
         due = now + if is_wanted { SHORT_PAUSE } else { PAUSE };
         sleep_until(due).await;
@@ -72,7 +82,20 @@ impl SlowZonesContext {
     pub(crate) fn own_times(&self) -> NodeTimes {
         let (now, router) = (Instant::now(), &self.router);
         let (peers, groups) = (&router.peers, &router.groups);
-        let round_trip = |node| Some((node, peers.round_trips(node, |it| it.range(now))?));
+        let round_trip = |node| {
+            let (small, large) = (
+                peers.round_trips(node, |it| it.range(now))?,
+                peers.large_round_trip(node),
+            );
+            Some((
+                node,
+                TimeRange {
+                    best: small.best.max(large),
+                    worst: small.worst.max(large),
+                    ..small
+                },
+            ))
+        };
         let is_fit = !router.reports.is_leaving()
             && !groups
                 .of_cluster()

@@ -88,6 +88,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
             .read(|state| state.access_keys().was_replicated()),
         missing_key: node.keyring.missing_key(config.last_key.as_ref()),
         paused_webhooks: Some(paused_webhooks).filter(|count| *count > 0),
+        takes_detours: config.takes_detours,
         leaves_slow_zones: config.leaves_slow_zones,
         hand_overs: node.slow_zones.hand_overs(),
         replicas: None,

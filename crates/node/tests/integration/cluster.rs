@@ -271,6 +271,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         webhooks_to: Vec::new(),
         metrics_from: Vec::new(),
         metrics_all_queues: false,
+        takes_detours: true,
         leaves_slow_zones: true,
         admin_from: Vec::new(),
     }

@@ -94,6 +94,18 @@ pub struct Notified<C = Content> {
     pub notification: Option<Arc<Notification>>,
 }
 
+impl<C> Outcome<C> {
+    /// Whether it is that of a receive that has taken messages.
+    pub fn has_messages(&self) -> bool {
+        match self {
+            Outcome::Received(messages) => !messages.is_empty(),
+            Outcome::Notified(messages) => !messages.is_empty(),
+            Outcome::Sending(sending) => sending.outcome.has_messages(),
+            _ => false,
+        }
+    }
+}
+
 impl Outcome<ContentLocation> {
     /// Where the contents of the messages in this outcome are stored, in order.
     pub fn content_locations(&self) -> Vec<ContentLocation> {

@@ -3,6 +3,7 @@
 use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
+use crate::command::Outcome;
 use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, RequestId, TopicKey, partition_of};
 use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
@@ -116,6 +117,13 @@ impl State {
     /// Whether this request has taken effect, and a retry would get its reply.
     pub fn has_reply(&self, id: RequestId) -> bool {
         self.sessions.has_reply(id)
+    }
+
+    /// Whether that reply is an error, or has no received message.
+    pub fn has_reply_without_messages(&self, id: RequestId) -> bool {
+        self.sessions
+            .reply(id)
+            .is_some_and(|reply| !reply.as_ref().is_ok_and(Outcome::has_messages))
     }
 
     /// The queues that are subscribed to a topic, whatever their filters and groups.

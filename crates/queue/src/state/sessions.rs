@@ -161,9 +161,12 @@ impl Sessions {
 
     /// Whether the reply to this request is kept.
     pub(crate) fn has_reply(&self, id: RequestId) -> bool {
-        self.by_id
-            .get(&id.session)
-            .is_some_and(|session| session.find(id.sequence).is_ok())
+        self.reply(id).is_some()
+    }
+
+    pub(crate) fn reply(&self, id: RequestId) -> Option<&Reply<ContentLocation>> {
+        let session = self.by_id.get(&id.session)?;
+        Some(&session.replies[session.find(id.sequence).ok()?].1)
     }
 
     /// Stores the reply to a request that was just executed.

@@ -18,6 +18,7 @@ use zonemq_queue::message::ContentLocation;
 
 use crate::batching::capacity::Window;
 use crate::batching::size::Size;
+use crate::lease::{Expired, Lease};
 use crate::types::NodeId;
 
 /// The most requests in one entry.
@@ -54,6 +55,9 @@ pub enum ProposeError {
     /// id is safe.
     #[error("the leader changed before the request was committed")]
     Unknown,
+    /// The request was not proposed.
+    #[error(transparent)]
+    Expired(#[from] Expired),
     /// This node is shutting down.
     #[error("this node is shutting down")]
     Stopped,
@@ -71,6 +75,7 @@ pub(crate) struct WaitingRequest {
     pub(super) request: Box<Request>,
     pub(super) size: Size,
     pub(super) reply: ReplySender,
+    lease: Option<Lease>,
 }
 
 impl WaitingRequest {
@@ -81,14 +86,15 @@ impl WaitingRequest {
                 request,
                 size,
                 reply,
+                lease: Lease::current(),
             },
             PendingReply(replied),
         )
     }
 
-    /// Whether its caller has stopped waiting.
+    /// Whether its caller has stopped waiting, or may have.
     pub(super) fn is_abandoned(&self) -> bool {
-        self.reply.is_closed()
+        self.reply.is_closed() || self.lease.as_ref().is_some_and(Lease::has_expired)
     }
 }
 
@@ -106,6 +112,12 @@ impl Attached {
         let size = Size::of(&request.command, |_| 0);
         let (waiting, reply) = WaitingRequest::new(request, size);
         (Attached(waiting), reply)
+    }
+
+    /// Gives it the lease of its own caller, in place of that of the running request.
+    #[must_use]
+    pub fn with_lease(self, lease: Option<Lease>) -> Attached {
+        Attached(WaitingRequest { lease, ..self.0 })
     }
 }
 

@@ -18,6 +18,7 @@ use crate::batching::distance::Distance;
 use crate::batching::size::Size;
 use crate::clock::stamper::Stamper;
 use crate::group_config::GroupConfig;
+use crate::lease::Lease;
 use crate::raft::Raft;
 use crate::replication::applied::{self, Applied};
 use crate::storage::entry;
@@ -62,6 +63,7 @@ impl Proposer {
         request: Box<Request>,
         attached: Vec<Attached>,
     ) -> Result<Reply<ContentLocation>, ProposeError> {
+        Lease::until_valid().await?;
         let size = Size::of(&request.command, |topic| {
             applied::read(&self.applied, |state| {
                 state.subscribed_queues(topic).count()

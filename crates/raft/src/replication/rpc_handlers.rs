@@ -146,6 +146,7 @@ impl GroupService {
             | Service::Backup
             | Service::Forward
             | Service::Inspect
+            | Service::Renewal
             | Service::NodeHeartbeat => {
                 return Err(refusal("this service is not a call to a group"));
             }
@@ -215,6 +216,7 @@ impl GroupService {
             | Service::Bootstrap
             | Service::Forward
             | Service::Inspect
+            | Service::Renewal
             | Service::NodeHeartbeat
             | Service::IdleHeartbeat
             | Service::Time => Err(refusal("this service is a call, not a stream")),

@@ -15,11 +15,13 @@ use zonemq_world::{Address, Network};
 
 use crate::batching::coalescing::{Added, coalesce};
 use crate::bootstrap::cluster_id::OwnClusterId;
+use crate::lease::RemoteClock;
 use crate::repair::rollback_detection::DiskTimes;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
-use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, TrafficClass};
+use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service, TrafficClass};
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
+use crate::transport::leases::FIRST_READING;
 use crate::transport::link_security::{PeerStream, explained};
 use crate::transport::pending_rpcs::PendingRpcs;
 use crate::transport::round_trips::RoundTrips;
@@ -77,6 +79,17 @@ pub(crate) struct Reachability {
     is_met: AtomicBool,
     unanswered: Unanswered,
     pub(crate) round_trips: RoundTrips,
+    /// Of the latest connection, if the peer knows leases.
+    granting: Mutex<Option<Granting>>,
+}
+
+/// What a client needs to date its calls.
+#[derive(Debug)]
+struct Granting {
+    connection: u64,
+    clock: RemoteClock,
+    /// The last grant, which holds for all calls until the next one.
+    sent: Option<Frame>,
 }
 
 impl Reachability {
@@ -88,6 +101,24 @@ impl Reachability {
             is_met: AtomicBool::new(false),
             unanswered: Unanswered::default(),
             round_trips: RoundTrips::new(),
+            granting: Mutex::default(),
+        }
+    }
+
+    /// The peer's number for the latest connection.
+    pub(crate) fn connection(&self) -> Option<u64> {
+        self.granting.lock().as_ref().map(|it| it.connection)
+    }
+
+    fn write_grant(&self, (age_millis, valid_millis): (u64, u64), outgoing: &mut WriteBuffer) {
+        if let Some(Granting { clock, sent, .. }) = &mut *self.granting.lock() {
+            let grant = Frame {
+                rpc_id: clock.millis().saturating_sub(age_millis),
+                content: FrameContent::Grant(valid_millis.try_into().unwrap_or(0)),
+            };
+            if sent.as_ref() != Some(&grant) {
+                sent.insert(grant).write_to(outgoing);
+            }
         }
     }
 
@@ -126,7 +157,12 @@ impl<N: Network> Connector<N> {
                 first.content,
                 FrameContent::Open(..) | FrameContent::Call(..)
             ) && self.pending.locked().contains_key(&first.rpc_id);
-            if !is_new && !matches!(first.content, FrameContent::Ping) {
+            if !is_new
+                && !matches!(
+                    first.content,
+                    FrameContent::Ping | FrameContent::PaddedPing(_)
+                )
+            {
                 continue;
             }
             let peer = self.peer_addresses.borrow().clone();
@@ -159,7 +195,7 @@ impl<N: Network> Connector<N> {
         let served = async {
             tokio::select! {
                 result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader), &answer) => result,
-                result = self.write(writer, first, waiting) => result,
+                result = self.write(writer, first, waiting, &answer) => result,
             }
         };
         let differs = async {
@@ -193,6 +229,11 @@ impl<N: Network> Connector<N> {
                     )));
                 }
                 FrameContent::Pong => self.reach.round_trips.note_pong(frame.rpc_id),
+                FrameContent::Clock => {
+                    if let Some(granting) = &mut *self.reach.granting.lock() {
+                        granting.clock = RemoteClock::new(frame.rpc_id);
+                    }
+                }
                 FrameContent::Greeting(answer) => {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
@@ -208,6 +249,11 @@ impl<N: Network> Connector<N> {
                         return Err(io::Error::other(GreetingError::Removed { from }));
                     }
                     self.cluster_id.note_answer(&greeting);
+                    *self.reach.granting.lock() = greeting.connection.map(|connection| Granting {
+                        connection,
+                        clock: RemoteClock::new(FIRST_READING),
+                        sent: None,
+                    });
                     // A peer greets once.
                     let _ = accepted.set(greeting.clone());
                     self.disk_times.compare(greeting.from, greeting.heard);
@@ -227,6 +273,7 @@ impl<N: Network> Connector<N> {
         mut writer: impl AsyncWrite + Unpin,
         first: Frame,
         waiting: &mut mpsc::Receiver<Frame>,
+        answer: &SetOnce<Greeting>,
     ) -> io::Result<()> {
         let unanswered = &self.reach.unanswered;
         let mut outgoing = WriteBuffer::default();
@@ -243,7 +290,14 @@ impl<N: Network> Connector<N> {
             write_out(&mut writer, &mut outgoing).await?;
             self.until_met().await?;
         }
-        first.write_to(&mut outgoing);
+        if self.dialer.is_for_requests {
+            // Only the answer tells the peer's clock.
+            write_out(&mut writer, &mut outgoing).await?;
+            timeout(SILENCE_LIMIT, answer.wait()).await?;
+            self.add(&first, &mut outgoing);
+        } else {
+            first.write_to(&mut outgoing);
+        }
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -312,12 +366,19 @@ impl<N: Network> Connector<N> {
     /// Adds a frame to the next write, unless its RPC has ended with an earlier connection.
     fn add(&self, frame: &Frame, outgoing: &mut WriteBuffer) {
         match frame.content {
-            FrameContent::Ping => Frame {
+            FrameContent::Ping | FrameContent::PaddedPing(_) => Frame {
                 rpc_id: self.reach.round_trips.ping_id(),
-                content: FrameContent::Ping,
+                content: frame.content.clone(),
             }
             .write_to(outgoing),
             FrameContent::Reset(_) => frame.write_to(outgoing),
+            FrameContent::Call(Service::Forward, ..) => {
+                // Under the lock, so that the call is still open at the time of its grant.
+                if let Some(call) = self.pending.locked().get(&frame.rpc_id) {
+                    self.reach.write_grant(call.grant(), outgoing);
+                    frame.write_to(outgoing);
+                }
+            }
             _ if self.pending.locked().contains_key(&frame.rpc_id) => frame.write_to(outgoing),
             _ => {}
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Address, Network};
 
 use crate::transport::frame::{Frame, FrameContent};
@@ -21,6 +22,8 @@ pub(crate) struct Dialer<N> {
     pub(crate) network: N,
     /// The encryption modes, the preferred one first.
     pub(crate) modes: Vec<LinkMode>,
+    /// Whether the connections are for requests of clients, which must not arrive once they are given up.
+    pub(crate) is_for_requests: bool,
 }
 
 impl<N: Network> Dialer<N> {
@@ -43,7 +46,11 @@ impl<N: Network> Dialer<N> {
     async fn connect_to(&self, address: &Address) -> io::Result<Box<dyn PeerStream>> {
         let mut refused = io::ErrorKind::NotFound.into();
         for mode in &self.modes {
-            let stream = timeout(CONNECT_TIMEOUT, self.network.connect(address)).await??;
+            let stream = if self.is_for_requests && !is_injected(Bug::LateRequestExecuted) {
+                timeout(CONNECT_TIMEOUT, self.network.connect_abortive(address)).await??
+            } else {
+                timeout(CONNECT_TIMEOUT, self.network.connect(address)).await??
+            };
             match timeout(HANDSHAKE_TIMEOUT, mode.begin(stream)).await? {
                 Ok(stream) => return Ok(stream),
                 Err(error) => refused = error,

@@ -34,7 +34,11 @@ pub(crate) async fn at<N: Network>(
     address: Address,
 ) -> Option<Incarnation> {
     let modes = me.security.modes_for(me.node).ok()?;
-    let dialer = Dialer { network, modes };
+    let dialer = Dialer {
+        network,
+        modes,
+        is_for_requests: false,
+    };
     let mut greeting = Greeting::new(&me.cluster, me.node, me.node);
     // Whatever cluster id the other process has, it has the id of this node.
     greeting.is_empty = true;

@@ -78,6 +78,8 @@ pub(crate) enum Service {
     Backup,
     /// Log entries that are damaged on the client's side. Releases before 0.4.0 close the connection.
     Entries,
+    /// Which forwarded calls are still open. Only for a node that has sent a [`FrameContent::Grant`].
+    Renewal,
 }
 
 impl Service {
@@ -93,6 +95,7 @@ impl Service {
             | Service::Bootstrap
             | Service::Time
             | Service::NodeHeartbeat
+            | Service::Renewal
             | Service::IdleHeartbeat => TrafficClass::Control,
             Service::Append => TrafficClass::Log,
             Service::Snapshot
@@ -126,6 +129,7 @@ impl Service {
             Service::IdleHeartbeat => "IdleHeartbeat",
             Service::Backup => "Backup",
             Service::Entries => "Entries",
+            Service::Renewal => "Renewal",
         }
     }
 
@@ -150,6 +154,7 @@ impl Service {
             Service::IdleHeartbeat => 17,
             Service::Backup => 18,
             Service::Entries => 19,
+            Service::Renewal => 20,
         }
     }
 
@@ -174,6 +179,7 @@ impl Service {
             Service::IdleHeartbeat,
             Service::Backup,
             Service::Entries,
+            Service::Renewal,
         ]
         .into_iter()
         .find(|service| service.to_byte() == byte)
@@ -210,6 +216,13 @@ pub(crate) enum FrameContent {
     Ping,
     /// Answers a ping, with its id.
     Pong,
+    /// A ping with padding, which takes longer on a narrow link. The receiver reads a [`FrameContent::Ping`].
+    PaddedPing(Bytes),
+    /// The [grant](crate::lease::Grant) of the next calls, which is valid for so many milliseconds. The id of the frame is
+    /// its time on the server's clock. Only for a server whose greeting has numbered the connection.
+    Grant(u32),
+    /// The id of the frame is a reading of the server's clock. Only for a client that has sent a grant.
+    Clock,
 }
 
 impl FrameContent {
@@ -222,6 +235,7 @@ impl FrameContent {
 impl Frame {
     /// Appends the frame to the next write.
     pub(crate) fn write_to(&self, out: &mut WriteBuffer) {
+        let number;
         let (kind, asked, body): (u8, _, &[Bytes]) = match &self.content {
             FrameContent::Greeting(greeting) => (1, None, slice::from_ref(greeting)),
             FrameContent::Open(service, group) => (2, Some((service, group)), &[]),
@@ -230,6 +244,12 @@ impl Frame {
             FrameContent::End => (4, None, &[]),
             FrameContent::Reset(reason) => (5, None, slice::from_ref(reason)),
             FrameContent::Ping => (6, None, &[]),
+            FrameContent::PaddedPing(padding) => (6, None, slice::from_ref(padding)),
+            FrameContent::Grant(millis) => {
+                number = Bytes::copy_from_slice(&millis.to_be_bytes());
+                (10, None, slice::from_ref(&number))
+            }
+            FrameContent::Clock => (11, None, &[]),
             FrameContent::Pong => (7, None, &[]),
             FrameContent::Call(service, group, message) => {
                 (8, Some((service, group)), slice::from_ref(message))
@@ -288,6 +308,10 @@ impl Frame {
                 FrameContent::Call(service, group, body.slice(ASKED_BYTES..))
             }
             9 => FrameContent::Reply(body),
+            10 => FrameContent::Grant(u32::from_be_bytes(
+                *body.first_chunk().ok_or_else(|| malformed("grant"))?,
+            )),
+            11 => FrameContent::Clock,
             _ => return Err(malformed("kind")),
         };
         Ok(Frame { rpc_id, content })

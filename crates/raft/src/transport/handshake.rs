@@ -43,6 +43,8 @@ const CLUSTER_ID: u16 = 8;
 const HEARD: u16 = 9;
 /// No value: the sender has no data that tells its cluster.
 const EMPTY: u16 = 10;
+/// The number of the connection, from a server that knows leases.
+const CONNECTION: u16 = 11;
 
 /// A greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +68,7 @@ pub(crate) struct Greeting {
     pub(crate) heard: Option<DiskTime>,
     /// Whether the sender has no data that tells its cluster.
     pub(crate) is_empty: bool,
+    pub(crate) connection: Option<u64>,
 }
 
 /// Whether a node belongs to the cluster.
@@ -137,6 +140,7 @@ impl Greeting {
             cluster_id: None,
             heard: None,
             is_empty: false,
+            connection: None,
         }
     }
 
@@ -199,10 +203,11 @@ impl Greeting {
             fields.put_u32(16);
             fields.put_u128(cluster_id);
         }
-        if let Some(heard) = self.heard {
-            fields.put_u16(HEARD);
+        for (tag, number) in [(HEARD, self.heard), (CONNECTION, self.connection)] {
+            let Some(number) = number else { continue };
+            fields.put_u16(tag);
             fields.put_u32(8);
-            fields.put_u64(heard);
+            fields.put_u64(number);
         }
         let mut bytes = BytesMut::new();
         bytes.put_slice(MAGIC);
@@ -226,7 +231,7 @@ impl Greeting {
         let (mut cluster, mut from, mut to) = (None, None, None);
         let mut status = MemberStatus::Member;
         let (mut at, mut known_at, mut incarnation) = (None, None, None);
-        let (mut cluster_id, mut heard, mut is_empty) = (None, None, false);
+        let (mut cluster_id, mut heard, mut is_empty, mut connection) = (None, None, false, None);
         while !fields.is_empty() {
             let tag = fields.try_get_u16().map_err(malformed)?;
             let length = fields.try_get_u32().map_err(malformed)? as usize;
@@ -243,6 +248,7 @@ impl Greeting {
                 INCARNATION => incarnation = value.try_into().ok().map(u64::from_be_bytes),
                 CLUSTER_ID => cluster_id = value.try_into().ok().map(ClusterId::from_be_bytes),
                 HEARD => heard = value.try_into().ok().map(DiskTime::from_be_bytes),
+                CONNECTION => connection = value.try_into().ok().map(u64::from_be_bytes),
                 _ => {}
             }
         }
@@ -261,6 +267,7 @@ impl Greeting {
             cluster_id,
             heard,
             is_empty,
+            connection,
         })
     }
 
@@ -344,15 +351,17 @@ mod tests {
             cluster_id: Some(4),
             heard: Some(5),
             is_empty: true,
+            connection: Some(6),
         };
-        let parts: [&[u8]; 7] = [
-            b"zonemqPR\0\x06\0\x07\0\0\0\x76",
+        let parts: [&[u8]; 8] = [
+            b"zonemqPR\0\x06\0\x07\0\0\0\x84",
             &GOLDEN[2..].concat(),
             b"\0\x04\0\0\0\0\0\x0a\0\0\0\0",
             b"\0\x05\0\0\0\x03a:1\0\x07\0\0\0\x03b:2",
             b"\0\x06\0\0\0\x08\0\0\0\0\0\0\0\x03",
             b"\0\x08\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x04",
             b"\0\x09\0\0\0\x08\0\0\0\0\0\0\0\x05",
+            b"\0\x0b\0\0\0\x08\0\0\0\0\0\0\0\x06",
         ];
         assert_eq!(greeting.encode(), parts.concat());
         assert_eq!(Greeting::decode(&parts.concat()), Ok(greeting));

@@ -19,6 +19,10 @@ pub(crate) fn note(
     service: Service,
     (exchange, part): (u64, u32),
 ) {
+    // Like pings, these only keep something alive.
+    if service == Service::Renewal {
+        return;
+    }
     tracing::trace!(target: TARGET, ?step, peer, ?service, exchange, part);
     recorder.record(EventKind::Message {
         step,

@@ -11,6 +11,7 @@ pub(crate) mod exclusion;
 pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod identity;
+pub(crate) mod leases;
 pub(crate) mod link_security;
 pub mod message_trace;
 pub(crate) mod peer_server;

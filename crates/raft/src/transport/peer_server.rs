@@ -1,6 +1,7 @@
 //! Accepts connections of peers and serves their RPCs.
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -9,13 +10,16 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
+use zonemq_wal::GroupId;
 use zonemq_world::{Listener, Network, World};
 
+use crate::codec;
 use crate::host::Host;
 use crate::log_throttle::LogThrottle;
 use crate::transport::accepted::{Accepted, Greeted};
-use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent};
+use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service};
 use crate::transport::handshake::{Greeting, GreetingError};
+use crate::transport::leases::{Leases, RenewalReply, RenewalRequest};
 use crate::transport::link_security::SecurityError;
 use crate::transport::peers::Peers;
 use crate::transport::rpc_server::{ForwardedRequest, RunningRpcs, Services};
@@ -40,6 +44,7 @@ struct ServerContext {
     peers: Peers,
     services: Arc<Services>,
     refusals: LogThrottle,
+    connections: AtomicU64,
 }
 
 impl ServerContext {
@@ -69,6 +74,7 @@ impl PeerServer {
                 inspections,
             }),
             refusals: LogThrottle::default(),
+            connections: AtomicU64::default(),
         });
         let mut tasks = JoinSet::new();
         tasks.spawn(accept(listener, server, most_connections));
@@ -187,6 +193,9 @@ where
     server.peers.me.cluster_id.add_to(&mut answer);
     answer.heard = disk_times.heard(greeting.from);
     answer.known_at = known_at.map_err(io::Error::other)?;
+    let number = server.connections.fetch_add(1, Ordering::Relaxed);
+    answer.connection = Some(number);
+    let leases = Arc::new(Leases::new(number));
     let answer = Frame {
         rpc_id: 0,
         content: FrameContent::Greeting(answer.encode()),
@@ -196,7 +205,7 @@ where
     let from = greeting.from;
     let traffic = async {
         tokio::select! {
-            result = read(reader, from, frames, server) => result,
+            result = read(reader, from, frames, server, &leases) => result,
             result = write(writer, waiting) => result,
         }
     };
@@ -206,7 +215,22 @@ where
             Err(io::Error::other(GreetingError::OtherCluster { from }))
         }
         result = traffic => result,
+        never = leases.keep_renewing(|request| ask_for_renewal(&server.peers, from, request)) => match never {},
     }
+}
+
+async fn ask_for_renewal(
+    peers: &Peers,
+    caller: NodeId,
+    request: RenewalRequest,
+) -> Option<RenewalReply> {
+    let asked = peers.call(
+        caller,
+        Service::Renewal,
+        GroupId::CLUSTER,
+        codec::encode(&request).into(),
+    );
+    codec::decode(&asked.await.ok()?).ok()
 }
 
 /// Tells a peer why its connection is refused.
@@ -229,9 +253,13 @@ async fn read(
     peer: NodeId,
     frames: mpsc::Sender<Frame>,
     server: &ServerContext,
+    leases: &Arc<Leases>,
 ) -> io::Result<()> {
     let (services, recorder) = (server.services.clone(), server.peers.me.recorder.clone());
-    let mut rpcs = RunningRpcs::new(services, peer, frames.clone(), recorder);
+    let mut rpcs = RunningRpcs::new(services, peer, frames.clone(), recorder, leases.clone());
+    // If the writer has ended, so has the connection.
+    let frames = &frames;
+    let send = |rpc_id, content| async move { drop(frames.send(Frame { rpc_id, content }).await) };
     loop {
         let Frame { rpc_id, content } =
             timeout(SILENCE_LIMIT, Frame::read_from(&mut reader)).await??;
@@ -240,6 +268,17 @@ async fn read(
             return Err(io::Error::other(GreetingError::Removed { from: peer }));
         }
         match content {
+            FrameContent::Grant(valid_millis) => {
+                if let Some(reading) = leases.take_grant(rpc_id, valid_millis) {
+                    send(reading, FrameContent::Clock).await;
+                }
+            }
+            FrameContent::Call(Service::Renewal, _, message) => {
+                let request = codec::decode(&message).map_err(io::Error::other)?;
+                let client = server.peers.client(peer, Service::Forward);
+                let grants = client.map(|it| it.renew(&request)).unwrap_or_default();
+                send(rpc_id, FrameContent::Reply(codec::encode(&grants).into())).await;
+            }
             FrameContent::Call(service, group, message) => {
                 rpcs.ask(rpc_id, service, group, message).await;
             }
@@ -247,16 +286,10 @@ async fn read(
             FrameContent::Message(message) => rpcs.message(rpc_id, message).await,
             FrameContent::End => rpcs.end(rpc_id),
             FrameContent::Reset(_) => rpcs.reset(rpc_id),
-            FrameContent::Ping => {
-                let pong = Frame {
-                    rpc_id,
-                    content: FrameContent::Pong,
-                };
-                if frames.send(pong).await.is_err() {
-                    return Ok(());
-                }
-            }
+            FrameContent::Ping => send(rpc_id, FrameContent::Pong).await,
             FrameContent::Greeting(_)
+            | FrameContent::PaddedPing(_)
+            | FrameContent::Clock
             | FrameContent::Parts(_)
             | FrameContent::Reply(_)
             | FrameContent::Pong => {

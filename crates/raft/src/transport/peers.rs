@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
 use zonemq_world::{Address, Random, World};
@@ -20,7 +20,7 @@ use crate::membership::members::{GroupMembers, time_to_majority};
 use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};
-use crate::transport::frame::{Service, TrafficClass};
+use crate::transport::frame::{FrameContent, Service, TrafficClass};
 use crate::transport::handshake::Greeting;
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
@@ -32,6 +32,8 @@ use crate::types::NodeId;
 const GREETS_FOR: Duration = Duration::from_secs(2);
 /// The most nodes that are known only because they have called.
 const MAX_CALLERS: usize = 64;
+/// It fits into the first window of TCP, so it needs no second round trip.
+const PADDING_BYTES: usize = 12 << 10;
 
 /// The other nodes of the cluster. Cheap to clone; clones share them.
 #[derive(Clone)]
@@ -410,6 +412,22 @@ impl Peers {
         read(&client.reach.round_trips.times())
     }
 
+    /// Begins to measure the round trip of a large message. It does not share a connection with heartbeats.
+    pub fn measure_large_round_trip(&self, node: NodeId) {
+        if let Ok(client) = self.client(node, Service::Snapshot) {
+            client.send_ping(FrameContent::PaddedPing(Bytes::from_static(
+                &[0; PADDING_BYTES],
+            )));
+        }
+    }
+
+    /// The shortest of these round trips within [`RecentTimes::WINDOW`]; zero if none was measured.
+    pub fn large_round_trip(&self, node: NodeId) -> Duration {
+        let client = self.client(node, Service::Snapshot).ok();
+        let range = client.and_then(|it| it.reach.round_trips.times().range(Instant::now()));
+        range.map_or(Duration::ZERO, |it| it.best)
+    }
+
     /// The round trip to a majority of these voters, from what `read` takes for each of them.
     pub fn round_trip_to_majority(
         &self,
@@ -430,7 +448,11 @@ impl Peers {
         known.keys().copied().collect()
     }
 
-    fn client(&self, node: NodeId, service: Service) -> Result<Arc<RpcClient>, RpcError> {
+    pub(super) fn client(
+        &self,
+        node: NodeId,
+        service: Service,
+    ) -> Result<Arc<RpcClient>, RpcError> {
         let known = self.known.read();
         let client = known
             .get(&node)

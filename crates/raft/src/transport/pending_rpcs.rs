@@ -5,13 +5,29 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::lease::{Grant, Lease};
+use crate::timing::millis;
 use crate::transport::frame::{Frame, FrameContent};
 
 /// Receives the messages of the peer. A call needs no channel with a buffer, and there may be thousands of calls.
 #[derive(Debug)]
 pub(crate) enum ReplySink {
-    Call(oneshot::Sender<FrameContent>),
+    /// With the lease of the request that it passes on.
+    Call(oneshot::Sender<FrameContent>, Option<Lease>),
     Stream(mpsc::Sender<FrameContent>),
+}
+
+impl ReplySink {
+    /// The age of its grant, and how long that is valid, in milliseconds.
+    pub(crate) fn grant(&self) -> (u64, u64) {
+        let grant = match self {
+            ReplySink::Call(_, Some(lease)) => lease.grant(),
+            _ => Some(Grant::now()),
+        };
+        grant.map_or((millis(Lease::LIMIT), 0), |it| {
+            (millis(it.at.elapsed()), millis(it.valid_for))
+        })
+    }
 }
 
 /// The waiting RPCs of one client, by id.
@@ -26,8 +42,8 @@ impl PendingRpcs {
             match open.get(&rpc_id) {
                 None => return,
                 Some(ReplySink::Stream(replies)) => replies.clone(),
-                Some(ReplySink::Call(_)) => {
-                    if let Some(ReplySink::Call(reply)) = open.remove(&rpc_id) {
+                Some(ReplySink::Call(..)) => {
+                    if let Some(ReplySink::Call(reply, _)) = open.remove(&rpc_id) {
                         let _ = reply.send(content);
                     }
                     return;

@@ -10,12 +10,14 @@ use zonemq_recording::{MessageStep, Recorder};
 use zonemq_wal::GroupId;
 use zonemq_world::Network;
 
+use crate::lease::Lease;
 use crate::transport::connection::{Connector, PeerAddresses, Reachability};
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
 use crate::transport::frame::{Frame, FrameContent, Service, TrafficClass};
 use crate::transport::handshake::Greeting;
 use crate::transport::identity::NodeIdentity;
+use crate::transport::leases::{RenewalReply, RenewalRequest};
 use crate::transport::link_security::LinkKeyError;
 use crate::transport::message_trace;
 use crate::transport::pending_rpcs::{PendingRpcs, ReplySink};
@@ -72,6 +74,7 @@ impl RpcClient {
             dialer: Dialer {
                 network,
                 modes: me.security.modes_for(node)?,
+                is_for_requests: class == TrafficClass::Request,
             },
             peer_addresses,
             greeting: greeting.listening_at(me.at.clone()),
@@ -102,7 +105,7 @@ impl RpcClient {
         let (reply, replied) = oneshot::channel();
         let mut call = OpenCall {
             client: self,
-            rpc_id: self.register(ReplySink::Call(reply)),
+            rpc_id: self.register(ReplySink::Call(reply, Lease::current())),
             is_over: false,
         };
         self.note(MessageStep::Ask, service, group, (call.rpc_id, 0));
@@ -121,14 +124,24 @@ impl RpcClient {
         }
     }
 
+    /// Tells the peer which of these calls are still open.
+    pub(crate) fn renew(&self, (connection, ids): &RenewalRequest) -> RenewalReply {
+        let is_current = self.reach.connection() == Some(*connection);
+        let open = self.pending.locked();
+        ids.iter()
+            .map(|id| open.get(id).filter(|_| is_current).map(ReplySink::grant))
+            .collect()
+    }
+
     /// Asks the peer for a sign of life, which [`Reachability`] notes.
     pub(crate) fn ping(&self) {
+        self.send_ping(FrameContent::Ping);
+    }
+
+    pub(crate) fn send_ping(&self, content: FrameContent) {
         // Waiting frames ask for one as well, and pings must not pile up while there is no connection.
         if self.frames.capacity() == WAITING_FRAMES {
-            let _ = self.frames.try_send(Frame {
-                rpc_id: 0,
-                content: FrameContent::Ping,
-            });
+            let _ = self.frames.try_send(Frame { rpc_id: 0, content });
         }
     }
 
@@ -291,7 +304,10 @@ impl StreamReceiver {
                 | FrameContent::Open(..)
                 | FrameContent::Parts(_)
                 | FrameContent::Ping
-                | FrameContent::Pong,
+                | FrameContent::Pong
+                | FrameContent::PaddedPing(_)
+                | FrameContent::Grant(_)
+                | FrameContent::Clock,
             ) => Err(RpcError::OutOfTurn(node)),
             None => {
                 self.ended = true;

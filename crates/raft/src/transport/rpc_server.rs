@@ -15,8 +15,10 @@ use zonemq_wal::GroupId;
 
 use crate::codec;
 use crate::elections::node_heartbeats::NodeHeartbeat;
+use crate::lease::Lease;
 use crate::replication::rpc_handlers::{GroupService, Refusal, RequestStream, Responder};
 use crate::transport::frame::{Frame, Service};
+use crate::transport::leases::Leases;
 use crate::transport::message_trace;
 use crate::types::NodeId;
 
@@ -34,6 +36,8 @@ pub struct ForwardedRequest {
     /// The request, as given to [`crate::Peers::forward`] or [`crate::Peers::inspect`].
     pub request: Bytes,
     pub reply: ReplyTo,
+    /// `None` from an earlier release.
+    pub lease: Option<Lease>,
 }
 
 /// Sends the reply to a [`ForwardedRequest`]. If it is dropped, the other node learns that there is none.
@@ -145,6 +149,7 @@ pub(crate) struct RunningRpcs {
     peer: NodeId,
     frames: mpsc::Sender<Frame>,
     recorder: Recorder,
+    leases: Arc<Leases>,
     running: JoinSet<()>,
     by_number: BTreeMap<u64, RunningRpc>,
     /// Finished RPCs are removed when there are this many entries.
@@ -157,12 +162,14 @@ impl RunningRpcs {
         peer: NodeId,
         frames: mpsc::Sender<Frame>,
         recorder: Recorder,
+        leases: Arc<Leases>,
     ) -> RunningRpcs {
         RunningRpcs {
             services,
             peer,
             frames,
             recorder,
+            leases,
             running: JoinSet::new(),
             by_number: BTreeMap::new(),
             many: FEW,
@@ -219,6 +226,7 @@ impl RunningRpcs {
             | Service::StateHash
             | Service::DataStatus
             | Service::Bootstrap
+            | Service::Renewal
             | Service::Time => self.answer(responder, group, message),
         }
     }
@@ -248,12 +256,17 @@ impl RunningRpcs {
     ) -> ForwardedRequest {
         let (caller, gone) = oneshot::channel();
         self.insert(responder.rpc_id, RunningRpc::Forwarded(caller));
+        let is_request = responder.service == Service::Forward;
+        let lease = is_request
+            .then(|| self.leases.begin(responder.rpc_id))
+            .flatten();
         let responder = Some(responder);
         ForwardedRequest {
             from: self.peer,
             group,
             request,
             reply: ReplyTo { responder, gone },
+            lease,
         }
     }
 
@@ -355,7 +368,13 @@ mod tests {
         };
         let (frames, written) = mpsc::channel(1);
         (
-            RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default()),
+            RunningRpcs::new(
+                Arc::new(services),
+                2,
+                frames,
+                Recorder::default(),
+                Arc::new(Leases::new(1)),
+            ),
             passed_on,
             written,
         )
@@ -421,7 +440,13 @@ mod tests {
             inspections,
         };
         let (frames, _written) = mpsc::channel(1);
-        let mut rpcs = RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default());
+        let mut rpcs = RunningRpcs::new(
+            Arc::new(services),
+            2,
+            frames,
+            Recorder::default(),
+            Arc::new(Leases::new(1)),
+        );
         for number in 0..10 {
             let service = Service::Inspect;
             rpcs.ask(number, service, GROUP, Bytes::new()).await;

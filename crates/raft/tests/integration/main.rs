@@ -255,6 +255,7 @@ async fn propose(nodes: &BTreeMap<u64, TestNode>, request: Request) -> Reply {
                 Ok(reply) => return reply,
                 Err(ProposeError::NotLeader { .. } | ProposeError::Unknown) => {}
                 Err(ProposeError::Stopped) => panic!("the node stopped"),
+                Err(ProposeError::Expired(_)) => panic!("the request has no lease"),
                 Err(ProposeError::Unreadable) => panic!("a message body cannot be read"),
             }
         }

@@ -49,6 +49,7 @@ pub(crate) async fn switch_on(
         effects,
         left_millis: None,
         keeps_leaders: false,
+        forbids_detours: false,
     };
     let json = serde_json::to_string(&fault).context("the fault cannot be written")?;
     let client = local_client(folder);

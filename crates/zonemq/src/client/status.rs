@@ -45,6 +45,9 @@ pub(crate) struct ClusterStatus {
     /// Whether all nodes that respond hand over their leadership if they are slow.
     #[serde(skip)]
     pub(crate) leaves_slow_zones: bool,
+    /// Whether all nodes that respond take detours without queue groups.
+    #[serde(skip)]
+    pub(crate) takes_detours: bool,
     /// The current leaders that have taken over from a slow one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) hand_overs: Vec<HandOver>,
@@ -185,6 +188,7 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let spread = most_applied.and_then(|status| status.spread.clone());
     let paused_webhooks = most_applied.and_then(|status| status.paused_webhooks);
     let leaves_slow_zones = !statuses.is_empty() && statuses.iter().all(|it| it.leaves_slow_zones);
+    let takes_detours = statuses.iter().all(|it| it.takes_detours);
     let hand_overs = current_hand_overs(&statuses);
     // The node in the latest term has the latest member list.
     let latest = statuses.into_iter().max_by_key(|status| status.term);
@@ -200,6 +204,7 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
         diagnosis,
         paused_webhooks,
         leaves_slow_zones,
+        takes_detours,
         hand_overs,
         unreachable: Vec::new(),
     }

@@ -48,6 +48,14 @@ pub(crate) fn read_first(named: &Path) -> Result<Option<ClusterKey>, Failure> {
     file.map(|file| read_file(&file)).transpose()
 }
 
+/// Reads all keys in a list of files.
+pub(crate) fn read_all(named: &Path) -> Result<Vec<ClusterKey>, Failure> {
+    let files = files_in(named)
+        .into_iter()
+        .filter(|file| file != Path::new(NONE));
+    files.map(|file| read_file(&file)).collect()
+}
+
 pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
     read_secret(path, "as a cluster key", ClusterKey::parse)
 }

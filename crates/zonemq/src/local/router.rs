@@ -131,7 +131,8 @@ pub(crate) async fn start_here(
     let config = RouterConfig {
         address: listened(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
-        key: Some(key_file::read_file(&folder.key_file())?),
+        keys: vec![key_file::read_file(&folder.key_file())?],
+        host_names: Vec::new(),
         tls: cluster.service.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic,

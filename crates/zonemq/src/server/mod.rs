@@ -247,6 +247,7 @@ fn config(
         bootstrap: args.is_bootstrap_node(),
         queue_groups: args.service.queue_groups.unwrap_or(0),
         spreading: args.service.spread_queues,
+        takes_detours: true,
         leaves_slow_zones: args.service.leave_slow_zones != Some(Switch::Off),
         request_timeout: args.service.request_timeout.0,
         account: args.service.account.clone(),

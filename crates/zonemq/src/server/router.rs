@@ -48,12 +48,21 @@ pub(crate) struct RouterArgs {
         env = "ZONEMQ_LISTEN"
     )]
     listen: SocketAddr,
-    /// File with the cluster key, if the nodes have one. With it, they judge each caller as if there were no router
+    /// File with the cluster key, if the nodes have one. With it, they judge each caller as if there were no router.
+    /// While the key is replaced, name both files: `new.key,cluster.key`
     #[arg(long, value_name = "FILE", env = "ZONEMQ_CLUSTER_KEY")]
     cluster_key: Option<PathBuf>,
     /// Accept TLS too, with a certificate from nodes that have --tls auto
     #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
     tls: Option<Tls>,
+    /// Another name or address by which clients reach the router, for its certificate
+    #[arg(
+        long = "host-name",
+        value_name = "NAME",
+        value_delimiter = ',',
+        env = "ZONEMQ_HOST_NAMES"
+    )]
+    host_names: Vec<String>,
     /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
     pub(crate) threads: Option<NonZero<usize>>,
@@ -70,9 +79,9 @@ pub(crate) struct RouterArgs {
 
 pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     log::start(args.log_format);
-    let key = args.cluster_key.as_deref().map(key_file::read_first);
-    let key = key.transpose()?.flatten();
-    if args.tls.is_some() && key.is_none() {
+    let keys = args.cluster_key.as_deref().map(key_file::read_all);
+    let keys = keys.transpose()?.unwrap_or_default();
+    if args.tls.is_some() && keys.is_empty() {
         return Err(Failure::usage(
             "--tls auto needs the cluster key, which protects the certificate on its way: add --cluster-key",
         ));
@@ -82,7 +91,8 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     let config = RouterConfig {
         address: args.listen,
         nodes: args.nodes,
-        key,
+        keys,
+        host_names: args.host_names,
         tls: args.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic: None,

@@ -25,6 +25,7 @@ use crate::snapshots::parts::{Resume, SnapshotMessage};
 use crate::snapshots::transfer::SnapshotHeader;
 use crate::storage::entry::BatchHead;
 use crate::transport::frame::{Frame, FrameContent, Service};
+use crate::transport::leases::{RenewalReply, RenewalRequest};
 use crate::transport::write_buffer::WriteBuffer;
 use crate::types::{StreamAppendResult, TypeConfig, VoteRequest, VoteResponse};
 
@@ -96,6 +97,10 @@ fn add_messages(samples: &mut Samples<Codec>, service: Service) {
             samples.add::<TimeDetails>("optional end of the reply");
         }
         Service::NodeHeartbeat => samples.add::<NodeHeartbeat>("request"),
+        Service::Renewal => {
+            samples.add::<RenewalRequest>("request");
+            samples.add::<RenewalReply>("reply");
+        }
         Service::Backup => {
             samples.add::<Order>("request");
             samples.add::<Captured>("reply to Capture");

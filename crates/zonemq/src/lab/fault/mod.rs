@@ -123,12 +123,18 @@ pub(crate) struct InjectedFault {
     pub(crate) nodes: Vec<u64>,
 }
 
-/// Whether leadership may leave a zone that a fault has made slow.
+/// How the nodes may work around a fault, if they are configured to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Leaders {
-    /// As the nodes are configured.
-    MayMove,
-    Stay,
+pub(crate) struct Workarounds {
+    pub(crate) leave_slow_zones: bool,
+    pub(crate) take_detours: bool,
+}
+
+impl Workarounds {
+    const ALL: Workarounds = Workarounds {
+        leave_slow_zones: true,
+        take_detours: true,
+    };
 }
 
 /// Injects a fault without output. `cut` applies if it cuts links.
@@ -136,7 +142,7 @@ pub(crate) async fn inject(
     fault: &Injection,
     lasts: Option<DurationArg>,
     cut: Cut,
-    leaders: Leaders,
+    workarounds: Workarounds,
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
@@ -144,7 +150,7 @@ pub(crate) async fn inject(
     if cut == Cut::Drop {
         plan.action.drop_held_packets();
     }
-    let outcome = act(&target, &before, &plan, lasts, leaders).await?;
+    let outcome = act(&target, &before, &plan, lasts, workarounds).await?;
     Ok(InjectedFault {
         number: outcome.number,
         nodes: plan.action.nodes(),
@@ -215,12 +221,12 @@ async fn change(
         (Outcome::default(), None)
     } else if flags.no_watch {
         (
-            act(&target, &before, &plan, lasts, Leaders::MayMove).await?,
+            act(&target, &before, &plan, lasts, Workarounds::ALL).await?,
             None,
         )
     } else {
         let watch = Watch::begin(&target, before.group)?;
-        let acting = act(&target, &before, &plan, lasts, Leaders::MayMove);
+        let acting = act(&target, &before, &plan, lasts, Workarounds::ALL);
         let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, acting);
         let (done, observation) = watched.await?;
         (done, Some(observation))
@@ -282,7 +288,7 @@ async fn act(
     before: &ClusterState,
     plan: &Plan,
     lasts: Option<DurationArg>,
-    leaders: Leaders,
+    workarounds: Workarounds,
 ) -> Result<Outcome, Failure> {
     let _alone = target.lock_for_change().await?;
     match &plan.action {
@@ -294,8 +300,9 @@ async fn act(
                 words: plan.description.clone(),
                 effects: effects.clone(),
                 left_millis: lasts.map(plan::millis),
-                // Earlier releases would reject the field.
-                keeps_leaders: leaders == Leaders::Stay && before.leaves_slow_zones,
+                // Earlier releases would reject these fields.
+                keeps_leaders: !workarounds.leave_slow_zones && before.leaves_slow_zones,
+                forbids_detours: !workarounds.take_detours && before.takes_detours,
             };
             let mut unreached = target.inject(&fault, &running).await?;
             unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));

@@ -45,6 +45,7 @@ pub(super) struct ClusterState {
     pub(super) active: BTreeMap<u64, ActiveFault>,
     /// Whether all nodes that respond hand over their leadership if they are slow.
     pub(super) leaves_slow_zones: bool,
+    pub(super) takes_detours: bool,
     /// Why a node rejects faults.
     refusal: Option<String>,
 }
@@ -185,6 +186,7 @@ impl TargetCluster {
                 leader,
                 effects: effects(&active),
             },
+            takes_detours: status.takes_detours,
             leaves_slow_zones: status.leaves_slow_zones,
             queue_groups: status.queue_groups,
             active,

@@ -7,7 +7,7 @@ use zonemq_workload::deduplication_id;
 
 use super::runner::LessonRunner;
 use crate::failure::Failure;
-use crate::lab::fault::{self, FaultArgs, FaultCommand, Leaders};
+use crate::lab::fault::{self, FaultArgs, FaultCommand};
 use crate::operate::member;
 use crate::terminal::paragraph::shell_word;
 
@@ -106,9 +106,14 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
             }
             FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &runner.data).await?,
             FaultCommand::Inject(args) => {
-                let injected =
-                    fault::inject(&args.fault, None, Cut::Hold, Leaders::Stay, &runner.data)
-                        .await?;
+                let injected = fault::inject(
+                    &args.fault,
+                    None,
+                    Cut::Hold,
+                    runner.workarounds,
+                    &runner.data,
+                )
+                .await?;
                 if runner.first_fault.is_none() {
                     runner.first_fault = injected.number;
                     runner.notes.behind = injected.nodes.first().copied();

@@ -13,6 +13,7 @@ use zonemq_world::{Random, World};
 use crate::client::status::{self, ClusterStatus};
 use crate::failure::Failure;
 use crate::lab::fault;
+use crate::lab::fault::Workarounds;
 use crate::local::cluster::{Cluster, DataFolder, LocalNode};
 use crate::options::DataArgs;
 
@@ -29,6 +30,7 @@ pub(super) struct LessonRunner {
     pub(super) notes: Notes,
     /// The number of the first fault, until it is undone.
     pub(super) first_fault: Option<u64>,
+    pub(super) workarounds: Workarounds,
 }
 
 impl LessonRunner {
@@ -50,6 +52,10 @@ impl LessonRunner {
             cluster,
             notes: Notes::default(),
             first_fault: None,
+            workarounds: Workarounds {
+                leave_slow_zones: false,
+                take_detours: lesson.takes_detours,
+            },
         };
         runner.check(lesson).await?;
         runner.notes.note_leader(&runner.views().await?);

@@ -1,12 +1,13 @@
 //! Runs the clients of a scenario over TCP. They are the same as in the simulator.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
-use zonemq_scenario::Load;
+use zonemq_node::RegionalRouter;
+use zonemq_scenario::{ClientAddress, Load};
 use zonemq_workload::{
     CallError, Client, ClientConfig, ClientPool, DRAIN_TIMEOUT, Names, Nodes, QUIET, Recorder,
     Seeded,
@@ -16,6 +17,7 @@ use zonemq_world::real::{RealWorld, Tcp};
 
 use super::test_cluster::TestCluster;
 use crate::failure::Failure;
+use crate::local::router;
 use crate::terminal::output::print_error;
 
 /// Timeout for deleting a queue. On a busy machine, a second attempt may be necessary.
@@ -29,11 +31,12 @@ pub(super) struct Clients {
     /// The zone of each client.
     pub(super) zones: BTreeMap<String, String>,
     working: JoinSet<()>,
+    _router: Option<RegionalRouter>,
 }
 
 impl Clients {
     /// Starts all clients, which wait for the pool to begin. `names` maps the queues of the scenario to those in the cluster.
-    pub(super) fn start(
+    pub(super) async fn start(
         load: &Load,
         test_cluster: &TestCluster,
         seed: u64,
@@ -47,6 +50,10 @@ impl Clients {
         let pool = ClientPool::waiting(load, recorder);
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
+        let router = match load.address {
+            ClientAddress::Zone => None,
+            _ => Some(router::start_here(folder, cluster, 0, None).await?),
+        };
         let mut working = JoinSet::new();
         let mut zones = BTreeMap::new();
         let homes = cluster.nodes.iter().cycle();
@@ -55,7 +62,14 @@ impl Clients {
             zones.insert(name.clone(), home.zone.clone());
             let config = ClientConfig {
                 network: RealWorld::new().network().clone(),
-                nodes: nodes.clone(),
+                nodes: match &router {
+                    Some(router) if load.address.is_regional(number) => vec![SocketAddr::from((
+                        Ipv4Addr::LOCALHOST,
+                        router.address().port(),
+                    ))]
+                    .into(),
+                    _ => nodes.clone(),
+                },
                 // The node in its zone.
                 first: number,
                 credentials: credentials.clone(),
@@ -70,6 +84,7 @@ impl Clients {
             pool,
             zones,
             working,
+            _router: router,
         })
     }
 

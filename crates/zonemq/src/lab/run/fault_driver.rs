@@ -12,7 +12,7 @@ use zonemq_workload::{Recorder, Seeded};
 use super::steps::{self, Step};
 use super::test_cluster::TestCluster;
 use crate::failure::Failure;
-use crate::lab::fault::{self, InjectedFault, Injection, Leaders};
+use crate::lab::fault::{self, InjectedFault, Injection, Workarounds};
 use crate::options::DurationArg;
 
 /// A command with the fault that it belongs to.
@@ -111,12 +111,12 @@ impl<'d> FaultDriver<'d> {
         lasts: Option<DurationArg>,
     ) -> Result<InjectedFault, Failure> {
         let cut = self.scenario.network.cut.unwrap_or_default();
-        let leaders = if self.scenario.cluster.leaves_slow_zones {
-            Leaders::MayMove
-        } else {
-            Leaders::Stay
+        let size = self.scenario.cluster;
+        let workarounds = Workarounds {
+            leave_slow_zones: size.leaves_slow_zones,
+            take_detours: size.takes_detours,
         };
-        fault::inject(command, lasts, cut, leaders, &self.test_cluster.data).await
+        fault::inject(command, lasts, cut, workarounds, &self.test_cluster.data).await
     }
 
     /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the

@@ -192,7 +192,10 @@ async fn play(
     };
     let nodes = &test_cluster.cluster.nodes;
     let load = &scenario.workload;
-    let mut clients = Clients::start(load, test_cluster, seed, names, recorder.clone())?;
+    let mut clients = Clients::start(load, test_cluster, seed, names, recorder.clone()).await?;
+    if scenario.run.requests_expire {
+        recorder.note_expiry(zonemq_node::Lease::LIMIT);
+    }
     let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
     let set_up = timeout(SET_UP_TIMEOUT, clients.pool.start.until_set_up()).await;
     clients.pool.begin(started.elapsed());

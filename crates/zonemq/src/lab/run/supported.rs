@@ -45,6 +45,11 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
             "only the simulator draws applications: use --engine sim",
         ));
     }
+    if scenario.run.upgrade_from.is_some() {
+        return Err(Failure::usage(
+            "only the simulator upgrades nodes: use --engine sim",
+        ));
+    }
     let tables = [
         ("store", scenario.store != Store::default()),
         ("disk", scenario.disk != DiskSettings::default()),

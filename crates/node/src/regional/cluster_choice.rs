@@ -1,0 +1,152 @@
+//! Which cluster a router belongs to. A restored copy has the key of its original, and may run at an address that the
+//! original has left. Pure.
+
+use std::collections::BTreeMap;
+
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_world::Address;
+
+use super::ranking::Observation;
+
+/// What a node reports as its cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Identity {
+    Named(String),
+    /// The node has no data yet, or runs release 0.3.
+    Unnamed,
+}
+
+#[derive(Debug)]
+pub(super) struct ClusterChoice {
+    configured: Vec<Address>,
+    /// For the configured addresses that were probed; `None` without a report.
+    latest: BTreeMap<Address, Option<Identity>>,
+    chosen: Option<Identity>,
+}
+
+fn identity(observation: &Observation) -> Option<Identity> {
+    let Observation::Reported(report) = observation else {
+        return None;
+    };
+    Some(
+        report
+            .cluster
+            .clone()
+            .map_or(Identity::Unnamed, Identity::Named),
+    )
+}
+
+impl ClusterChoice {
+    pub(super) fn new(mut configured: Vec<Address>) -> ClusterChoice {
+        configured.sort();
+        configured.dedup();
+        ClusterChoice {
+            configured,
+            latest: BTreeMap::new(),
+            chosen: None,
+        }
+    }
+
+    /// Returns whether the router has left its cluster for another one.
+    pub(super) fn note(
+        &mut self,
+        node: &Address,
+        observation: &Observation,
+        is_member: bool,
+    ) -> bool {
+        let reported = identity(observation);
+        if is_member && reported.is_some() && self.chosen == Some(Identity::Unnamed) {
+            self.chosen.clone_from(&reported);
+        }
+        if self.configured.contains(node) {
+            self.latest.insert(node.clone(), reported);
+        }
+        let answers = || self.latest.values().flatten();
+        let votes = |one: &Identity| answers().filter(|it| *it == one).count();
+        let Some(best) = answers().max_by_key(|it| (votes(it), **it != Identity::Unnamed)) else {
+            return false;
+        };
+        let (most, all) = (votes(best), self.configured.len());
+        let is_ahead =
+            answers().all(|it| it == best || *it == Identity::Unnamed || votes(it) < most);
+        let wins = match &self.chosen {
+            None => 2 * most > all || (self.latest.len() == all && is_ahead),
+            Some(chosen) => most == all && best != chosen && *best != Identity::Unnamed,
+        };
+        wins && self.chosen.replace(best.clone()).is_some()
+    }
+
+    /// Turns the report of a stranger into a refusal. A node that names no cluster is taken if it is a member.
+    pub(super) fn admit(&self, observation: Observation, is_member: bool) -> Observation {
+        let why = match (identity(&observation), &self.chosen) {
+            _ if is_injected(Bug::RouterMixesClusters) => return observation,
+            (Some(_), None) => "the configured addresses do not agree on a cluster yet".to_owned(),
+            (Some(Identity::Named(name)), Some(chosen)) if !matches!(chosen, Identity::Named(it) if *it == name) =>
+            {
+                format!(
+                    "it belongs to another cluster, {name}; to use that, start the router with its addresses"
+                )
+            }
+            (Some(Identity::Unnamed), Some(Identity::Named(_))) if !is_member => {
+                "it is no member of the cluster".to_owned()
+            }
+            _ => return observation,
+        };
+        Observation::Refused(why)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::regional::probe::Report;
+
+    fn node(port: u16) -> Address {
+        format!("n:{port}").parse().unwrap()
+    }
+
+    /// A letter is a cluster, `?` a node that names none, and `-` silence.
+    fn answer(cluster: char) -> Observation {
+        match cluster {
+            '-' => Observation::Silent(String::new()),
+            _ => Observation::Reported(Report {
+                cluster: (cluster != '?').then(|| cluster.into()),
+                ..Report::default()
+            }),
+        }
+    }
+
+    /// Which answers count, after three configured addresses have answered in turn.
+    fn admitted(answers: &str, is_member: bool) -> String {
+        let mut choice = ClusterChoice::new((1..=3).map(node).collect());
+        for (port, cluster) in (1..=3).cycle().zip(answers.replace(' ', "").chars()) {
+            choice.note(&node(port), &answer(cluster), is_member);
+        }
+        "ab?"
+            .chars()
+            .filter(|it| choice.admit(answer(*it), is_member) == answer(*it))
+            .collect()
+    }
+
+    #[test]
+    fn a_new_router_takes_the_cluster_of_most_addresses_and_none_in_a_tie() {
+        assert_eq!(
+            ["b", "baa", "aa", "a--", "ab-", "?a-"].map(|it| admitted(it, false)),
+            ["", "a", "a", "a", "", "a"]
+        );
+    }
+
+    #[test]
+    fn a_router_changes_its_cluster_only_when_all_addresses_answer_as_one_other() {
+        assert_eq!(
+            ["aaa aab", "aaa -bb", "aaa bbc", "aaa bbb"].map(|it| admitted(it, false)),
+            ["a", "a", "a", "b"]
+        );
+    }
+
+    #[test]
+    fn members_of_an_earlier_release_are_used_through_their_upgrade() {
+        assert_eq!(admitted("??? ??b", false), "?");
+        assert_eq!(admitted("??? a??", true), "a?");
+    }
+}

@@ -1,0 +1,181 @@
+//! The [leases](crate::lease) of forwarded calls, at the node that serves them.
+//!
+//! This node sends readings of its clock on the connection, and the caller dates its calls by them. So a prompt call costs
+//! no round trip. For calls that are late or run long, this node asks whether the caller still waits. It does so on the
+//! connection for heartbeats, because on a narrow link the answer would go stale behind large requests.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::lease::{Grant, Lease};
+use crate::timing::millis;
+
+/// The pause between two questions.
+const PAUSE: Duration = Duration::from_millis(150);
+/// It is this much longer for each call, so that thousands of waiting receivers cost little.
+const PAUSE_PER_CALL: Duration = Duration::from_micros(50);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
+const CLOCK_PAUSE: Duration = Duration::from_secs(1);
+/// The clock of a connection begins with so many milliseconds, so that it can date grants from before then.
+pub(crate) const FIRST_READING: u64 = 60_000;
+
+/// The number of a connection, and the ids of calls on it.
+pub(crate) type RenewalRequest = (u64, Vec<u64>);
+/// For each call that is still open: the age of its grant, and how long that is valid, in milliseconds.
+pub(crate) type RenewalReply = Vec<Option<(u64, u64)>>;
+
+/// The leases of one connection.
+#[derive(Debug)]
+pub(crate) struct Leases {
+    /// Call ids begin again when the caller restarts.
+    connection: u64,
+    /// The clock of the connection begins here, before the answer to the greeting.
+    origin: Instant,
+    state: Mutex<State>,
+    has_calls: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// For the next calls. Earlier releases send none.
+    grant: Option<Grant>,
+    /// Of the last question.
+    round_trip: Duration,
+    clock_told: Duration,
+    calls: Vec<(u64, Lease)>,
+}
+
+impl Leases {
+    pub(crate) fn new(connection: u64) -> Leases {
+        Leases {
+            connection,
+            origin: Instant::now(),
+            state: Mutex::default(),
+            has_calls: Notify::new(),
+        }
+    }
+
+    /// Takes the grant for the next calls. Returns a reading of the clock, if the caller should get one.
+    pub(crate) fn take_grant(&self, at_millis: u64, valid_millis: u32) -> Option<u64> {
+        let (now, mut state) = (self.origin.elapsed(), self.state.lock());
+        let reading = FIRST_READING + millis(now);
+        let age = Duration::from_millis(reading.saturating_sub(at_millis)).min(Lease::LIMIT);
+        state.grant = Some(match Instant::now().checked_sub(age) {
+            Some(at) => Grant {
+                at,
+                valid_for: Duration::from_millis(valid_millis.into()),
+            }
+            .across(state.round_trip),
+            None => Grant {
+                at: self.origin,
+                valid_for: Duration::ZERO,
+            },
+        });
+        (now >= state.clock_told + CLOCK_PAUSE).then(|| {
+            state.clock_told = now;
+            reading
+        })
+    }
+
+    /// The lease of a call that has just arrived.
+    pub(crate) fn begin(&self, rpc_id: u64) -> Option<Lease> {
+        let mut state = self.state.lock();
+        let (grant, lease) = (state.grant?, Lease::default());
+        lease.renew(grant);
+        if state.calls.is_empty() {
+            self.has_calls.notify_one();
+        }
+        state.calls.push((rpc_id, lease.clone()));
+        Some(lease)
+    }
+
+    /// Renews the leases of running calls with the answers of `ask`.
+    pub(crate) async fn keep_renewing<F: Future<Output = Option<RenewalReply>>>(
+        &self,
+        ask: impl Fn(RenewalRequest) -> F,
+    ) -> Infallible {
+        let mut extra = Duration::ZERO;
+        loop {
+            while self.state.lock().calls.is_empty() {
+                self.has_calls.notified().await;
+            }
+            sleep(PAUSE + extra).await;
+            let (ids, leases) = self.aging();
+            extra = PAUSE_PER_CALL
+                .saturating_mul(ids.len().try_into().unwrap_or(u32::MAX))
+                .min(MAX_PAUSE);
+            let asked = Instant::now();
+            if !ids.is_empty()
+                && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
+            {
+                let round_trip = asked.elapsed() + extra / 2;
+                self.state.lock().round_trip = round_trip;
+                for (lease, grant) in leases.iter().zip(grants) {
+                    if let Some((age, valid)) = grant
+                        && let Some(at) = asked.checked_sub(Duration::from_millis(age))
+                    {
+                        lease.renew(
+                            Grant {
+                                at,
+                                valid_for: Duration::from_millis(valid),
+                            }
+                            .across(round_trip),
+                        );
+                    }
+                }
+            }
+        }
+    }
+
+    /// Forgets the calls that have ended, and returns those whose grants are no longer fresh.
+    fn aging(&self) -> (Vec<u64>, Vec<Lease>) {
+        let (now, calls) = (Instant::now(), &mut self.state.lock().calls);
+        calls.retain(|(_, lease)| lease.is_shared());
+        let is_aging = |lease: &Lease| lease.grant().is_none_or(|it| now >= it.at + PAUSE);
+        calls
+            .iter()
+            .filter(|(_, lease)| is_aging(lease))
+            .cloned()
+            .unzip()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_call_becomes_valid_only_if_its_caller_still_waits_even_on_a_slow_link() {
+        let leases = Leases::new(1);
+        assert!(leases.begin(6).is_none());
+        sleep(Duration::from_secs(45)).await;
+        leases.take_grant(FIRST_READING, 500);
+        let [wanted, given_up] = [7, 8].map(|id| leases.begin(id).unwrap());
+        assert!(!wanted.is_valid());
+        let ask = |(_, ids): RenewalRequest| async move {
+            sleep(Duration::from_millis(1_200)).await;
+            Some(
+                ids.iter()
+                    .map(|id| (*id == 7).then_some((0, 500)))
+                    .collect(),
+            )
+        };
+        let watch = async {
+            Lease::scope(Some(wanted.clone()), Lease::until_valid())
+                .await
+                .unwrap();
+            for _ in 0..100 {
+                sleep(Duration::from_millis(100)).await;
+                assert!(wanted.is_valid() && given_up.has_expired());
+            }
+        };
+        tokio::select! {
+            never = leases.keep_renewing(ask) => match never {},
+            () = watch => {}
+        }
+    }
+}
