@@ -254,6 +254,16 @@ pub(crate) enum GroupCheck {
     RoundTrips,
     /// Leadership leaves a slow zone once, and stays where it is if all links are alike
     SlowZone,
+    /// A follower serves its clients over a slow, narrow or cut link, and what it has given up stays so
+    BadLink,
+    /// A waiting receive at the regional address outlasts its node, and takes messages once
+    ResumedReceives,
+    /// The regional router sends nothing to a restored copy of its cluster
+    OtherCluster,
+    /// A spread queue fills all nodes alike through one address
+    Balance,
+    /// FIFO order holds through an upgrade from rules 12
+    UpgradeOrder,
 }
 
 /// Planted bugs.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use rand::Rng;
 use zonemq_node::RulesVersion;
+use zonemq_scenario::RunLength;
 
 use crate::world::SimRandom;
 
@@ -57,12 +58,23 @@ pub(crate) enum Builds {
     Newest,
     /// Nodes start with this old build.
     Mixed(RulesVersion, SimRandom),
+    /// They start with this one, and each restart installs the newest.
+    Upgraded(RulesVersion),
 }
 
 impl Builds {
+    /// The builds that a scenario asks for.
+    pub(crate) fn of(run: RunLength, seed: u64, has_queue_groups: bool) -> Builds {
+        match run.upgrade_from {
+            Some(old) => Builds::Upgraded(RulesVersion(old.get()).min(RulesVersion::NEWEST)),
+            None if run.surprises => Builds::draw(seed, has_queue_groups),
+            None => Builds::Newest,
+        }
+    }
+
     /// Chooses the builds of a run randomly. Queues that are created under an old build stay in the cluster's own
     /// group, so most runs with queue groups begin with one that knows them.
-    pub(crate) fn draw(seed: u64, has_queue_groups: bool) -> Builds {
+    fn draw(seed: u64, has_queue_groups: bool) -> Builds {
         let random = SimRandom::new(seed, "builds");
         if random.draw(|rng| rng.random_bool(0.5)) {
             let old =
@@ -81,14 +93,14 @@ impl Builds {
     pub(crate) fn first(&self) -> Installed {
         Installed::new(match self {
             Builds::Newest => RulesVersion::NEWEST,
-            Builds::Mixed(old, _) => *old,
+            Builds::Mixed(old, _) | Builds::Upgraded(old) => *old,
         })
     }
 
     /// May install another build before a node restarts.
     pub(crate) fn before_restart(&self, installed: &Installed) {
         let Builds::Mixed(old, random) = self else {
-            return;
+            return installed.upgrade();
         };
         let share = if installed.knows() == RulesVersion::NEWEST {
             0.2

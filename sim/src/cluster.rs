@@ -1,6 +1,7 @@
 //! A simulated cluster: it runs the real node on each host, and starts and stops hosts.
 
 mod beside;
+mod router;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -77,6 +78,7 @@ pub(crate) struct Cluster {
     clients: Vec<ClientHost>,
     /// The nodes that clients know. An operator adds new ones.
     pub(crate) nodes: Nodes,
+    pub(crate) router: Option<router::Router>,
     pub(crate) addresses: AddressBook,
     seed: u64,
     pub(crate) layout: Layout,
@@ -150,6 +152,7 @@ impl Cluster {
             credentials,
             clients,
             nodes: nodes.into(),
+            router: None,
             addresses,
             seed,
             layout,
@@ -204,8 +207,12 @@ impl Cluster {
         self.hosts.iter().map(|host| host.ip)
     }
 
+    /// With that of the router.
     pub(crate) fn client_ips(&self) -> impl Iterator<Item = IpAddr> {
-        self.clients.iter().map(|client| client.ip)
+        self.clients
+            .iter()
+            .map(|client| client.ip)
+            .chain(self.router.map(|it| it.address.ip()))
     }
 
     /// The host of a client.

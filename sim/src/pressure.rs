@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_history::event::{Event, EventKind, Operation};
+use zonemq_queue::command::CommandError;
 use zonemq_queue::state::State;
 use zonemq_recording::micros;
 use zonemq_report::Fault;
@@ -79,6 +80,12 @@ fn calls(events: &[Event]) -> Vec<Call> {
             EventKind::Ok { call, .. } => (call, End::Served(*at)),
             EventKind::Failed { call, code } if is_throttling(code) => (call, End::Throttled),
             EventKind::Failed { call, .. } => (call, End::Failed),
+            // A refusal of which a part or an earlier attempt may be stored.
+            EventKind::Unknown { call, why }
+                if why.contains(&CommandError::Overloaded.to_string()) =>
+            {
+                (call, End::Throttled)
+            }
             _ => continue,
         };
         calls.entry(*call).and_modify(|it| it.end = end);

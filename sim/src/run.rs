@@ -9,9 +9,9 @@ use turmoil::Sim;
 use zonemq_history::event::{Event, EventKind};
 use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::{Cooldown, RulesVersion};
-use zonemq_raft::GroupId;
+use zonemq_raft::{GroupId, Lease};
 use zonemq_report::{Node, Verdict, Violation};
-use zonemq_scenario::{Application, DiskSettings, Load, Scenario};
+use zonemq_scenario::{Application, ClientAddress, DiskSettings, Load, Scenario};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, DRAIN_TIMEOUT, NOT_SET_UP, QUIET, SET_UP_TIMEOUT, verdict};
 use zonemq_world::World;
@@ -91,11 +91,7 @@ pub(crate) fn run(
     let (size, mut store) = (scenario.cluster, scenario.store);
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
-    let builds = if scenario.run.surprises {
-        Builds::draw(case.seed, queue_groups > 0)
-    } else {
-        Builds::Newest
-    };
+    let builds = Builds::of(scenario.run, case.seed, queue_groups > 0);
     let is_signed = signatures::draw(seed).is_some();
     let application = || application::draw(case.seed, queue_groups > 0, is_signed);
     let application = load.drawn.then(application);
@@ -106,6 +102,7 @@ pub(crate) fn run(
         cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
         leaves_slow_zones: size.leaves_slow_zones,
         sync_end_mark: size.sync_end_mark,
+        takes_detours: size.takes_detours,
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, size.zones.into(), builds, recorder);
     if let Some(failing) = &case.failing_sync {
@@ -127,6 +124,9 @@ pub(crate) fn run(
     );
     if queue_groups > 0 {
         pool.recorder.note(EventKind::QueueGroups);
+    }
+    if scenario.run.requests_expire {
+        pool.recorder.note_expiry(Lease::LIMIT);
     }
     let mut injector = Injector::new(plan, seed, scenario.network.clone());
     // At a small limit, a receive is empty although messages are available.
@@ -200,6 +200,12 @@ fn start_clients(
     busy: Duration,
 ) -> BTreeMap<String, String> {
     let (seed, calls) = (case.random_seed(), case.calls.as_ref());
+    if load.address != ClientAddress::Zone {
+        cluster.start_router(
+            cluster.hosts.iter().map(|it| it.api).collect(),
+            load.address,
+        );
+    }
     let (clients, operators) = if let Some(application) = application {
         application::tasks(cluster, pool, application, (seed, calls), busy)
     } else {

@@ -183,6 +183,8 @@ pub(crate) struct Layout {
     pub(crate) leaves_slow_zones: bool,
     /// Whether nodes record the end of their log before each acknowledgement.
     pub(crate) sync_end_mark: bool,
+    /// See [`NodeConfig::takes_detours`].
+    pub(crate) takes_detours: bool,
 }
 
 impl From<Store> for Layout {
@@ -194,6 +196,7 @@ impl From<Store> for Layout {
             cooldown: Cooldown::Off,
             leaves_slow_zones: false,
             sync_end_mark: false,
+            takes_detours: false,
         }
     }
 }
@@ -213,6 +216,7 @@ pub(crate) fn node_config(
         cooldown,
         leaves_slow_zones,
         sync_end_mark,
+        takes_detours,
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
@@ -266,6 +270,7 @@ pub(crate) fn node_config(
         queue_groups,
         spreading: None,
         leaves_slow_zones,
+        takes_detours,
         request_timeout: REQUEST_TIMEOUT,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),

@@ -54,7 +54,10 @@ pub(crate) fn config(
     let (name, host) = place(cluster, number);
     ClientConfig {
         network: SimNetwork::new(&cluster.fabric, host.ip),
-        nodes: cluster.nodes.clone(),
+        nodes: match cluster.router {
+            Some(router) if router.clients.is_regional(number) => vec![router.address].into(),
+            _ => cluster.nodes.clone(),
+        },
         credentials: cluster.credentials.clone(),
         // Each client first uses the node in its own zone.
         first: number,
@@ -140,6 +143,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
             | EventKind::QueueGroups
             | EventKind::DuplicatesAllowed
             | EventKind::Health { .. }
+            | EventKind::RequestsExpire { .. }
             | EventKind::Healed
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,

@@ -67,7 +67,8 @@ impl Injector {
             .filter(|ip| !inside.contains(ip))
             .collect();
         let mut clients: Vec<IpAddr> = cluster.client_ips().collect();
-        if is_zone && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
+        let router = cluster.router.map(|it| it.address.ip());
+        if is_zone && router.is_none() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
             // Clients in the zone remain connected to it. All others are outside.
             let zone = &cluster.host(hosts[0]).zone;
             let (here, there): (Vec<IpAddr>, Vec<IpAddr>) = clients
@@ -96,7 +97,14 @@ impl Injector {
             Kind::CutInbound => vec![(nodes, inside, cut)],
             Kind::CutOutbound => vec![(inside, nodes, cut)],
             Kind::CutClients => both(&inside, &clients, cut),
-            Kind::LoseResponses => vec![(inside, clients, swallowed)],
+            Kind::LoseResponses => {
+                // As on real processes, the router's probes are spared, and its clients lose the responses of its node.
+                clients.retain(|it| Some(*it) != router);
+                inside.extend(
+                    router.filter(|_| cluster.leader().is_some_and(|it| hosts.contains(&it))),
+                );
+                vec![(inside, clients, swallowed)]
+            }
             Kind::HalfOpen => both(&inside, &everyone, swallowed),
             Kind::Delay | Kind::SlowNode | Kind::Jitter | Kind::Loss | Kind::SlowLink => {
                 both(&inside, &everyone, quality(kind, amount))

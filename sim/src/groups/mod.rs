@@ -1,6 +1,7 @@
 //! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
 //! cannot follow a recovery, and it does not see the size of a log.
 
+mod bad_link;
 mod dead_letter_poll;
 mod deleted_key;
 mod deposed_leader;
@@ -10,10 +11,12 @@ mod outage;
 mod queue_time;
 mod quiet_group;
 mod recovery;
+mod regional;
 mod round_trips;
 mod slow_zone;
 mod spread_queues;
 mod stalled_publish;
+mod upgrade_order;
 mod waiting_receivers;
 
 use std::process::ExitCode;
@@ -74,6 +77,11 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
         GroupCheck::DeadLetterPoll => dead_letter_poll::check(args.seed)?,
         GroupCheck::RoundTrips => round_trips::check(args.seed)?,
+        GroupCheck::BadLink => bad_link::check(args.seed)?,
+        GroupCheck::ResumedReceives => regional::check_resumed_receives(args.seed)?,
+        GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
+        GroupCheck::Balance => regional::check_balance(args.seed)?,
+        GroupCheck::UpgradeOrder => upgrade_order::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
     };

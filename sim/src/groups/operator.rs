@@ -114,8 +114,17 @@ impl Operator {
 
     /// The same for any cluster.
     pub(super) fn start(seed: u64, size: Size, layout: Layout) -> anyhow::Result<Operator> {
+        Operator::with_builds(seed, size, layout, Builds::Newest)
+    }
+
+    pub(super) fn with_builds(
+        seed: u64,
+        size: Size,
+        layout: Layout,
+        builds: Builds,
+    ) -> anyhow::Result<Operator> {
         let sim = run::simulation(seed);
-        let mut cluster = Cluster::start(sim, seed, size, layout, 1, Builds::Newest, recorder);
+        let mut cluster = Cluster::start(sim, seed, size, layout, 1, builds, recorder);
         let host = cluster.clients().first().context("no host for clients")?;
         let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
         let (orders, waiting) = mpsc::unbounded_channel();
@@ -133,6 +142,13 @@ impl Operator {
         };
         operator.settle()?;
         Ok(operator)
+    }
+
+    /// The broken invariants, and the error of a script.
+    pub(super) fn violations(&mut self, result: anyhow::Result<()>) -> Vec<String> {
+        let mut violations = self.invariants.take_violations();
+        violations.extend(result.err().map(|error| format!("{error:#}")));
+        violations
     }
 
     /// The hosts of a group's voters.
@@ -234,8 +250,13 @@ impl Operator {
 
     /// Sends a request without waiting for its response.
     pub(super) fn begin(&self, node: HostIndex, request: Request) -> Pending {
+        self.begin_at(self.cluster.host(node).api, request)
+    }
+
+    /// The same for any address.
+    pub(super) fn begin_at(&self, node: SocketAddr, request: Request) -> Pending {
         let (reply, pending) = oneshot::channel();
-        let (node, credentials) = (self.cluster.host(node).api, self.credentials.clone());
+        let credentials = self.credentials.clone();
         // If the client has ended, waiting for the response fails.
         let _ = self.orders.send(Order {
             node,

@@ -43,9 +43,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.sqs("PurgeQueue", QUEUE, json!({}))?;
         delivery(&mut operator).context("delivery")
     });
-    let mut violations = operator.invariants.take_violations();
-    violations.extend(result.err().map(|error| format!("{error:#}")));
-    Ok(violations)
+    Ok(operator.violations(result))
 }
 
 /// The last of three sends goes to the partition that its node leads, and does not wait for the other two.

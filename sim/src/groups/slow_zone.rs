@@ -1,4 +1,4 @@
-//! Leadership leaves a zone whose links are slow or lossy, once, and queue groups return when it is well again. Links that
+//! Leadership leaves a zone whose links are slow, narrow or lossy, once, and queue groups return when it is well again. Links that
 //! are all alike move nothing.
 
 use std::collections::BTreeMap;
@@ -53,6 +53,10 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         ..near
     };
     let slow = match random.draw(|rng| rng.random_range(40..=160)) {
+        _ if seed % 3 == 2 => LinkRule {
+            bytes_per_second: Some(100_000),
+            ..near
+        },
         ..=120 => LinkRule {
             latency_millis: random.draw(|rng| rng.random_range(40..=120)),
             ..near
@@ -63,9 +67,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         .context("equal links")
         .and_then(|()| slow_zone(&mut operator, near, slow).context("slow zone"))
         .and_then(|()| hub(&mut operator).context("hub"));
-    let mut violations = operator.invariants.take_violations();
-    violations.extend(result.err().map(|error| format!("{error:#}")));
-    Ok(violations)
+    Ok(operator.violations(result))
 }
 
 fn size(zones: u8, nodes_per_zone: u8) -> Size {

@@ -37,9 +37,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
                 .context("name used again")
         })
         .and_then(|()| group_lost(&mut operator, &standard).context("group lost"));
-    let mut violations = operator.invariants.take_violations();
-    violations.extend(result.err().map(|error| format!("{error:#}")));
-    Ok(violations)
+    Ok(operator.violations(result))
 }
 
 /// Each message reaches a receiver within a second, whichever partition takes it.

@@ -27,6 +27,7 @@ use crate::invariants::Invariants;
 use crate::observer::Observer;
 use crate::run;
 use crate::script::Scripted;
+use crate::software::Layout;
 use crate::violation::Broken;
 use crate::world::{self, EPOCH, Gates};
 
@@ -145,7 +146,10 @@ impl LessonRunner {
             sim,
             lesson.seed,
             size,
-            Store::default().into(),
+            Layout {
+                takes_detours: lesson.takes_detours,
+                ..Store::default().into()
+            },
             1,
             Builds::Newest,
             world::recorder,

@@ -1,0 +1,211 @@
+//! Checks with clients at the regional address.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use rand::Rng;
+use serde_json::{Value, json};
+use tokio::sync::oneshot;
+use zonemq_faults::{LinkRule, Passage};
+use zonemq_queue::state::State;
+use zonemq_scenario::ClientAddress;
+
+use super::operator::{Operator, Pending, Request, sqs};
+use crate::cluster::{Copy, HostIndex, Source};
+use crate::script::Scripted;
+use crate::world::SimRandom;
+
+const SECOND: Duration = Duration::from_secs(1);
+const QUEUE: &str = "q";
+
+/// A cluster with one queue behind a router.
+struct Region {
+    operator: Operator,
+    router: SocketAddr,
+}
+
+/// A waiting receive outlasts its node, takes messages once, and leaves nothing behind there. Returns the violations.
+pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut region = Region::start(
+        Operator::in_three_zones(seed, 1, if seed.is_multiple_of(3) { 0 } else { 3 })?,
+        None,
+    )?;
+    if seed % 3 == 1 {
+        region.operator.spread(QUEUE)?;
+    }
+    let result = (region.lost_response().context("lost response"))
+        .and_then(|()| region.lost_reset().context("lost reset"))
+        .and_then(|()| region.failover().context("failover"));
+    Ok(region.operator.violations(result))
+}
+
+/// A restored copy runs at one of the router's addresses, and gets no message.
+pub(super) fn check_other_cluster(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 1, 0)?;
+    operator.create_queue(QUEUE, &json!({}))?;
+    let (to, mut file) = oneshot::channel();
+    operator.ask(operator.contact, Request::Backup(to))??;
+    let copy = Copy {
+        source: Source::File(file.try_recv()?),
+        nodes: vec![1],
+        names_original: false,
+    };
+    let stranger = operator.cluster.start_beside("copy", copy)[0].api;
+    operator.pass(2 * SECOND)?;
+    let mut region = Region::start(operator, Some(stranger))?;
+    let result = region.sends_stay().context("one cluster");
+    Ok(region.operator.violations(result))
+}
+
+/// The backlog of a spread queue is divided among six nodes.
+pub(super) fn check_balance(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut region = Region::start(Operator::in_three_zones(seed, 2, 4)?, None)?;
+    region.operator.spread(QUEUE)?;
+    let pause = SimRandom::new(seed, "rate").draw(|rng| rng.random_range(0..40));
+    let result = region.fill(Duration::from_millis(pause)).context("balance");
+    Ok(region.operator.violations(result))
+}
+
+impl Region {
+    fn start(mut operator: Operator, stranger: Option<SocketAddr>) -> anyhow::Result<Region> {
+        operator.create_queue(QUEUE, &json!({}))?;
+        let nodes = operator
+            .cluster
+            .hosts
+            .iter()
+            .map(|it| it.api)
+            .chain(stranger)
+            .collect();
+        let router = operator
+            .cluster
+            .start_router(nodes, ClientAddress::Regional);
+        operator.pass(SECOND)?;
+        Ok(Region { operator, router })
+    }
+
+    fn sqs(&mut self, action: &'static str, input: Value) -> anyhow::Result<Value> {
+        self.operator.finish(
+            self.operator
+                .begin_at(self.router, sqs(action, QUEUE, input)),
+        )?
+    }
+
+    /// The node that the router uses. The operator uses another one from now on.
+    fn used_node(&mut self) -> anyhow::Result<HostIndex> {
+        self.operator.settle()?;
+        self.operator.pass(3 * SECOND)?;
+        let leader = self
+            .operator
+            .cluster
+            .leader()
+            .context("there is no leader")?;
+        self.operator.contact = self.operator.cluster.others(leader)[0];
+        Ok(leader)
+    }
+
+    fn set_link(&self, node: HostIndex, requests: Passage, responses: Passage) {
+        let (fabric, node) = (
+            &self.operator.cluster.fabric,
+            self.operator.cluster.host(node).ip,
+        );
+        fabric.set(self.router.ip(), node, LinkRule::passing(requests));
+        fabric.set(node, self.router.ip(), LinkRule::passing(responses));
+    }
+
+    fn wait(&mut self) -> anyhow::Result<Pending> {
+        let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 3_600});
+        let receiver = self
+            .operator
+            .begin_at(self.router, sqs("ReceiveMessage", QUEUE, input));
+        self.operator.pass(SECOND)?;
+        Ok(receiver)
+    }
+
+    fn send_directly(&mut self, body: &str) -> anyhow::Result<()> {
+        self.operator
+            .sqs("SendMessage", QUEUE, json!({"MessageBody": body}))?;
+        self.operator.pass(SECOND / 10)
+    }
+
+    fn expect(&mut self, receiver: Pending, body: &str) -> anyhow::Result<()> {
+        let began = self.operator.now();
+        let response = self.operator.finish(receiver)??;
+        let took = self.operator.now().saturating_sub(began);
+        ensure!(
+            response["Messages"][0]["Body"] == body && took < 2 * SECOND,
+            "after {took:?}, the receiver of {body:?} got {response}"
+        );
+        Ok(())
+    }
+
+    fn lost_response(&mut self) -> anyhow::Result<()> {
+        let (node, receiver) = (self.used_node()?, self.wait()?);
+        self.set_link(node, Passage::Open, Passage::Held);
+        self.send_directly("first")?;
+        self.send_directly("second")?;
+        self.expect(receiver, "first")?;
+        self.set_link(node, Passage::Open, Passage::Open);
+        let rest = self.operator.receive_all(QUEUE)?;
+        ensure!(rest == ["second"], "the queue has {rest:?}");
+        Ok(())
+    }
+
+    /// The first node never learns that its receiver has moved, and has then hung up.
+    fn lost_reset(&mut self) -> anyhow::Result<()> {
+        let (node, receiver) = (self.used_node()?, self.wait()?);
+        self.set_link(node, Passage::Held, Passage::Held);
+        self.operator.pass(SECOND)?;
+        drop(receiver);
+        self.set_link(node, Passage::Open, Passage::Open);
+        self.operator.pass(SECOND)?;
+        let next = self.wait()?;
+        self.send_directly("third")?;
+        self.expect(next, "third")
+    }
+
+    fn failover(&mut self) -> anyhow::Result<()> {
+        let (node, receiver) = (self.used_node()?, self.wait()?);
+        self.operator
+            .set_links(&[node], LinkRule::passing(Passage::Held));
+        self.operator.pass(4 * SECOND)?;
+        self.operator.kill(&[node]);
+        self.send_directly("fourth")?;
+        self.expect(receiver, "fourth")
+    }
+
+    fn sends_stay(&mut self) -> anyhow::Result<()> {
+        let node = self.used_node()?;
+        self.sqs("SendMessage", json!({"MessageBody": "before"}))?;
+        self.operator.kill(&[node]);
+        self.operator.pass(SECOND / 5)?;
+        self.sqs("SendMessage", json!({"MessageBody": "during"}))?;
+        let stored = self.operator.receive_all(QUEUE)?;
+        ensure!(
+            stored == ["before", "during"],
+            "of two acknowledged messages, the original has {stored:?}"
+        );
+        Ok(())
+    }
+
+    fn fill(&mut self, pause: Duration) -> anyhow::Result<()> {
+        let entries: Vec<Value> = (0..10)
+            .map(|id| json!({"Id": id.to_string(), "MessageBody": "m"}))
+            .collect();
+        for _ in 0..300 {
+            self.sqs("SendMessageBatch", json!({"Entries": entries}))?;
+            self.operator.pass(pause)?;
+        }
+        self.operator.settle()?;
+        let mut stored = [0; 6];
+        for (host, group) in self.operator.cluster.replicas() {
+            stored[host.0] += group.read(State::messages);
+        }
+        let mean = stored.iter().sum::<u64>() / 6;
+        ensure!(
+            stored.iter().all(|it| it * 10 <= mean * 13),
+            "the nodes have {stored:?} messages"
+        );
+        Ok(())
+    }
+}
