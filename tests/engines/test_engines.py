@@ -49,6 +49,7 @@ SCENARIOS = {
     "a-killed-leader": ({"kind": "kill", "target": "leader"}, "", True),
     "a-killed-follower": ({"kind": "kill", "target": "n2", "pace": ""}, "", False),
     "a-paused-leader": ({"kind": "pause", "target": "leader"}, "a", True),
+    "the-regional-address": ({"pace": USUAL["pace"] + '\naddress = "regional"'}, "", True),
     "a-slow-disk": ({"kind": "slow-disk", "target": "n2", "amount": 500}, "", False),
 }
 

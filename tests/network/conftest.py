@@ -14,7 +14,7 @@ import pytest
 
 import hosts
 
-API, PEERS = 9324, 9424
+API, PEERS, ROUTER = 9324, 9424, 9879
 NODES = (1, 2, 3)
 
 
@@ -94,10 +94,10 @@ class Cluster:
         """The exit code of a node that stops by itself."""
         return self._running[node].wait(timeout=60)
 
-    def ask(self, node, path):
+    def ask(self, node, path, port=API):
         """The status of an answer to a GET, and its text; nothing if none came."""
         try:
-            url = f"http://{self.network.address(node)}:{API}{path}"
+            url = f"http://{self.network.address(node)}:{port}{path}"
             with urllib.request.urlopen(url, timeout=2) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
@@ -118,7 +118,7 @@ class Cluster:
                 return node
         return None
 
-    def client(self, node, authority=None):
+    def client(self, node, authority=None, port=API):
         """An SDK client that talks to one node, and never repeats a request.
 
         It speaks TLS where it is told whom to trust.
@@ -128,13 +128,27 @@ class Cluster:
         )
         return boto3.client(
             "sqs",
-            endpoint_url=f"{'https' if authority else 'http'}://{self.network.address(node)}:{API}",
+            endpoint_url=f"{'https' if authority else 'http'}://{self.network.address(node)}:{port}",
             verify=authority,
             region_name="us-east-1",
             aws_access_key_id=self.access_key[0],
             aws_secret_access_key=self.access_key[1],
             config=config,
         )
+
+    @contextlib.contextmanager
+    def router(self, host, *options):
+        """Runs a router on the host of a node, and returns a client of it."""
+        words = [f"--node={hosts.name(node)}:{API}" for node in NODES]
+        words.append("--cluster-key=" + ",".join(str(self.folder / key) for key in self.keys))
+        words += [f"--listen=0.0.0.0:{ROUTER}", *options]
+        process = self.network.start(host, os.environ["ZONEMQ_BIN"], "router", *words)
+        try:
+            self.until(lambda: self.ask(host, "/health", ROUTER)[0] == 200, 10)
+            yield self.client(host, port=ROUTER)
+        finally:
+            process.terminate()
+            process.wait()
 
     def until(self, holds, seconds):
         """Waits until something holds. A shorter time than a minute is a limit of the benchmark."""

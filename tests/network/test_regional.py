@@ -13,9 +13,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 import hosts
-from conftest import API, started
+from conftest import API, NODES, ROUTER, started
 
-ROUTER = 9879
 PROGRAM = os.environ["ZONEMQ_BIN"]
 HEADER = "X-Forwarded-Zonemq-Caller"
 
@@ -130,3 +129,27 @@ def test_the_router_admits_the_same_callers_to_operator_paths_as_a_node(
         with running(cluster.network, *words):
             cluster.until(lambda: "--cluster-key" in get(f"{router}/admin/log")[1], 5)
             assert get(f"{router}/admin/log")[0] == 503, "without the key it is no router of theirs"
+
+
+def test_a_router_with_both_keys_serves_through_the_replacement_of_the_key(cluster):
+    cluster.make_key("new.key")
+    cluster.keys = ["new.key", "cluster.key"]
+    with cluster.router(2) as sqs:
+        queue = sqs.create_queue(QueueName="q")["QueueUrl"]
+        for keys in (cluster.keys, ["new.key"]):
+            cluster.keys = keys
+            for node in NODES:
+                cluster.stop([node])
+                cluster.serve([node])
+                sqs.send_message(QueueUrl=queue, MessageBody="m")
+        assert len(sqs.receive_message(QueueUrl=queue, MaxNumberOfMessages=10)["Messages"]) == 6
+
+
+def test_the_certificate_of_a_router_has_its_address_whichever_node_leads(tmp_path):
+    with started(tmp_path, options=["--tls=auto"]) as cluster:
+        cluster.until(lambda: cluster.ask(1, "/admin/ca")[0] == 200, 10)
+        (tmp_path / "ca.pem").write_text(cluster.ask(1, "/admin/ca")[1])
+        for host in NODES:
+            with cluster.router(host, "--tls=auto"):
+                sqs = cluster.client(host, str(tmp_path / "ca.pem"), ROUTER)
+                assert sqs.create_queue(QueueName="q")["QueueUrl"].startswith("https://")

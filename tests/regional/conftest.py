@@ -17,9 +17,18 @@ WITH_ME = ["setpriv", "--pdeathsig", "KILL"]
 class Cluster:
     """What `zonemq up` starts."""
 
-    def __init__(self, folder, options):
+    def __init__(self, folder, options, prefix):
         self.data = folder / "data"
-        words = [*WITH_ME, PROGRAM, "up", "--port=0", "--json", f"--data={self.data}", *options]
+        words = [
+            *WITH_ME,
+            *prefix,
+            PROGRAM,
+            "up",
+            "--port=0",
+            "--json",
+            f"--data={self.data}",
+            *options,
+        ]
         self._up = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
         printed = json.loads(self._up.stdout.readline())
         self.regional = printed["regional_endpoint"]
@@ -51,8 +60,8 @@ def up(tmp_path):
     """Starts a cluster with these options."""
     clusters = []
 
-    def start(*options):
-        clusters.append(Cluster(tmp_path, options))
+    def start(*options, prefix=()):
+        clusters.append(Cluster(tmp_path, options, prefix))
         return clusters[-1]
 
     yield start

@@ -271,6 +271,11 @@ fn scripted_checks_of_groups_pass() {
         "spread-queues",
         "round-trips",
         "slow-zone",
+        "bad-link",
+        "resumed-receives",
+        "other-cluster",
+        "balance",
+        "upgrade-order",
     ] {
         simulate(0, &["groups", check]);
     }
