@@ -126,6 +126,8 @@ impl Capture {
 
     async fn next_part(&mut self) -> Result<Vec<u8>, String> {
         let parts = self.parts.as_mut().ok_or("nothing was captured")?;
+        // Encoding the state waits for nothing, and would keep heartbeats from being sent.
+        tokio::task::yield_now().await;
         let part = parts.next().await.map_err(|error| error.to_string())?;
         let (part, support) = (part.unwrap_or_default(), &self.support);
         let written = support.repair.wal.stats().written_bytes();
