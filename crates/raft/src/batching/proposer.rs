@@ -72,7 +72,7 @@ impl Proposer {
         let (request, replied) = WaitingRequest::new(request, size);
         let sent = self.waiting.send((request, attached)).await;
         sent.map_err(|_| ProposeError::Stopped)?;
-        replied.0.await.map_err(|_| ProposeError::Unknown)?
+        replied.wait().await
     }
 }
 
@@ -102,13 +102,21 @@ impl Pipeline {
                 }
                 else => break,
             }
-            while self
-                .in_flight
-                .has_room_for(self.waiting(), distance.round_trip())
-            {
+            loop {
+                let has_room = self
+                    .in_flight
+                    .has_room_for(self.waiting(), distance.round_trip());
+                if !has_room && !self.may_consumers_pass() {
+                    break;
+                }
                 coalescing::coalesce(|| self.add_arrived()).await;
                 let stamp = stamper.stamp().await;
-                let (requests, replies, size) = self.take_next().into_entry();
+                let next = if has_room {
+                    self.take_next()
+                } else {
+                    self.take_consumers()
+                };
+                let (requests, replies, size) = next.into_entry();
                 if requests.is_empty() {
                     continue;
                 }
@@ -161,6 +169,24 @@ impl Pipeline {
         } else {
             added
         }
+    }
+
+    /// They must not overtake a request that waits in the next entry.
+    fn may_consumers_pass(&self) -> bool {
+        self.next.size().requests == 0
+            && self.backlog.is_consumer_next()
+            && self.in_flight.has_room_for_consumers()
+    }
+
+    fn take_consumers(&mut self) -> PendingBatch {
+        let mut batch = PendingBatch::default();
+        while self.backlog.is_consumer_next()
+            && !self.in_flight.is_full(batch.size())
+            && let Some(request) = self.backlog.pop()
+        {
+            batch.push(request);
+        }
+        batch
     }
 
     /// Requests leave the backlog at the last moment, so that later ones can still overtake them.
