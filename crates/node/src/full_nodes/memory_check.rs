@@ -19,6 +19,8 @@ use crate::space::memory_levels::{Level, Levels, refused_from};
 
 /// Assumed maximum growth of a state, a million messages a second: it is checked again before it can reach the warning.
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
+/// From this level on, the sources of a refused dead-letter queue are refused too.
+const SOURCES_PERCENT: u64 = 90;
 /// So many of the largest queues are named to operators, and so many refused ones to other nodes.
 const NAMED_QUEUES: usize = 5;
 const REPORTED_QUEUES: usize = 256;
@@ -140,6 +142,7 @@ impl Check {
         Level {
             now: percent(|it| it.now),
             peak: percent(Sizes::peak),
+            held: report.group_bytes.values().sum::<u64>() * 100 / report.capacity_bytes.max(1),
         }
     }
 
@@ -165,6 +168,7 @@ impl Check {
         let me = self.router.me;
         // The partitions of a spread queue count together.
         let mut queues: BTreeMap<QueueKey, Candidate> = BTreeMap::new();
+        let mut topics = Vec::new();
         for group in groups {
             let leads = group.led_term().is_some();
             let responds = |node| !leads || node == me || group.answers(node);
@@ -173,6 +177,12 @@ impl Check {
                 refused.groups.insert(group.id());
             }
             group.read(|state| {
+                topics.extend(
+                    state
+                        .topics()
+                        .memory_of_ids()
+                        .map(|(key, bytes)| (key.clone(), bytes, level)),
+                );
                 for (key, bytes) in state.memory_of_queues().filter(|(_, bytes)| *bytes > 0) {
                     let queue = queues.entry(key.clone()).or_default();
                     queue.bytes += bytes;
@@ -184,6 +194,14 @@ impl Check {
         let mut queues: Vec<(QueueKey, Candidate)> = queues.into_iter().collect();
         queues.sort_by_key(|(_, it)| Reverse(it.bytes));
         let largest = queues.first().map_or(0, |(_, it)| it.bytes);
+        let largest = topics
+            .iter()
+            .map(|(_, bytes, _)| *bytes)
+            .fold(largest, u64::max);
+        let is_refused =
+            |bytes, level| refused_from(level, largest).is_some_and(|from| bytes >= from);
+        topics.retain(|(_, bytes, level)| is_refused(*bytes, *level));
+        refused.topics = topics.into_iter().map(|(key, ..)| key).collect();
         let named = queues
             .iter()
             .take(NAMED_QUEUES)
@@ -194,8 +212,9 @@ impl Check {
                 bytes: it.bytes,
             });
         usage.largest_queues = named.collect();
-        queues
-            .retain(|(_, it)| refused_from(it.level, largest).is_some_and(|from| it.bytes >= from));
+        queues.retain(|(_, it)| is_refused(it.bytes, it.level));
+        let nearly_full = queues.iter().filter(|(_, it)| it.level >= SOURCES_PERCENT);
+        refused.with_sources = nearly_full.map(|(key, _)| key.clone()).collect();
         usage.refused_queues = queues.len() as u64;
         usage.refuses_all = !refused.groups.is_empty();
         let is_sharded = self.router.groups.is_sharded();

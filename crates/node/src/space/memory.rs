@@ -13,8 +13,7 @@ use tokio::sync::watch;
 use zonemq_admin::memory::MemoryUse;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, Request};
-use zonemq_queue::ids::QueueKey;
-use zonemq_queue::state::State;
+use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_raft::{Group, GroupId};
 
 use super::memory_levels::Levels;
@@ -38,6 +37,10 @@ pub(crate) type MemoryReports = BTreeMap<u64, MemoryReport>;
 #[derive(Debug, Default)]
 pub(crate) struct Refused {
     pub(crate) queues: BTreeSet<QueueKey>,
+    /// FIFO topics, because of their deduplication ids.
+    pub(crate) topics: BTreeSet<TopicKey>,
+    /// Queues that take no messages by way of dead letters either, so their sources are refused too.
+    pub(crate) with_sources: BTreeSet<QueueKey>,
     /// With all their queues and topics.
     pub(crate) groups: BTreeSet<GroupId>,
 }
@@ -54,7 +57,8 @@ pub(crate) struct MemoryMonitor {
 
 impl MemoryMonitor {
     pub(crate) fn set_refused(&self, refused: Refused) {
-        let is_any = !(refused.queues.is_empty() && refused.groups.is_empty());
+        let is_any =
+            !(refused.queues.is_empty() && refused.topics.is_empty() && refused.groups.is_empty());
         *self.refused.write() = refused;
         self.is_any_refused
             .store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
@@ -68,16 +72,27 @@ impl MemoryMonitor {
         }
         let refused = self.refused.read();
         let is_full = refused.groups.contains(&group.id());
-        let is_refused = |queue: &QueueKey| refused.queues.contains(queue);
-        let adds_too_much = match &request.command {
-            Command::SendMessages { queue, .. } => is_full || is_refused(queue),
-            Command::Publish { topic, messages } => {
-                let matching = |state: &State| state.matching_queues(topic, messages, is_refused);
-                is_full || group.read(matching).next().is_some()
-            }
-            _ => false,
-        };
-        adds_too_much && !group.read(|state| state.has_reply(request.id))
+        group.read(|state| {
+            let is_refused = |queue: &QueueKey| {
+                refused.queues.contains(queue)
+                    || state
+                        .redrive_target(queue)
+                        .is_some_and(|it| refused.with_sources.contains(it))
+            };
+            let adds_too_much = match &request.command {
+                Command::SendMessages { queue, .. } => is_full || is_refused(queue),
+                Command::Publish { topic, messages } => {
+                    is_full
+                        || refused.topics.contains(&**topic)
+                        || state
+                            .matching_queues(topic, messages, is_refused)
+                            .next()
+                            .is_some()
+                }
+                _ => false,
+            };
+            adds_too_much && !state.has_reply(request.id)
+        })
     }
 
     /// Whether a node is known to run a release with a memory budget, which has brought the errors for throttling.

@@ -21,6 +21,8 @@ pub(crate) struct Level {
     pub(crate) now: u64,
     /// The highest since the last snapshots. A follower passes it while it catches up.
     pub(crate) peak: u64,
+    /// What it has reported itself.
+    pub(crate) held: u64,
 }
 
 /// The levels of all nodes. Releases without a budget count as empty.
@@ -55,12 +57,13 @@ impl Levels {
     }
 
     /// Whether the leader's state is too large for a follower. One that `is_needed` for the majority gets it unless it
-    /// would certainly die of it.
+    /// would certainly die of it, which one that keeps up has not.
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
-        let (peak, own) = (self.of(node).peak, self.of(leader).peak);
+        let (Level { now, peak, held }, own) = (self.of(node), self.of(leader).peak);
+        let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= 10 + now / 4;
         is_much_fuller(peak, own)
             && if is_needed {
-                peak >= PEAK_PERCENT && own < PEAK_PERCENT
+                peak >= PEAK_PERCENT && own < PEAK_PERCENT && !keeps_up
             } else {
                 peak >= 100
             }
@@ -111,7 +114,11 @@ pub(super) mod tests {
     pub(crate) fn levels(each: [u64; 3]) -> Levels {
         Levels(
             (1..)
-                .zip(each.map(|now| Level { now, peak: now }))
+                .zip(each.map(|now| Level {
+                    now,
+                    peak: now,
+                    held: 0,
+                }))
                 .collect(),
         )
     }
@@ -132,6 +139,26 @@ pub(super) mod tests {
         assert_eq!(level([10, 90, 95], 0), 90);
         assert_eq!(level([90, 10, 10], 0), 40, "it is about to hand over");
         assert_eq!(level([150, 10, 10], 0), 100, "that has failed");
+    }
+
+    #[test]
+    fn needed_follower_that_keeps_up_is_not_paused_however_full_it_is() {
+        let is_paused = |(now, held)| {
+            let mut levels = levels([30, 0, 0]);
+            levels.0.insert(
+                2,
+                Level {
+                    now,
+                    peak: 340,
+                    held,
+                },
+            );
+            levels.is_too_small(2, 1, true)
+        };
+        assert_eq!(
+            [(340, 340), (0, 340), (0, 0), (340, 100), (0, 100)].map(is_paused),
+            [false, false, false, true, true]
+        );
     }
 
     #[test]

@@ -63,6 +63,18 @@ impl State {
         Some(partition.attributes.receive_message_wait_time)
     }
 
+    /// The dead-letter queue of a queue.
+    pub fn redrive_target(&self, queue: &QueueKey) -> Option<&QueueKey> {
+        let policy = self
+            .partitions
+            .find(queue)
+            .ok()?
+            .attributes
+            .redrive_policy
+            .as_ref();
+        Some(&policy?.dead_letter_queue)
+    }
+
     /// The queue's DelaySeconds.
     pub fn delay(&self, queue: &QueueKey) -> Option<Seconds> {
         Some(self.partitions.find(queue).ok()?.attributes.delay)

@@ -15,6 +15,13 @@ impl Topics {
         orders.filter_map(move |(key, it)| it.deduplication().has_expired(time).then_some(key))
     }
 
+    /// The approximate memory of the deduplication ids of each FIFO topic.
+    pub fn memory_of_ids(&self) -> impl Iterator<Item = (&TopicKey, u64)> {
+        self.orders
+            .iter()
+            .map(|(key, it)| (key, it.deduplication().memory_bytes() as u64))
+    }
+
     /// The approximate memory, with the deduplication ids of FIFO topics.
     pub(crate) fn memory_bytes(&self) -> usize {
         let ids = self
