@@ -65,7 +65,7 @@ bugs! {
     OverloadNotRefused = "overload-not-refused",
     /// A send is reported as refused although an earlier attempt, at another leader, may have stored it.
     RefusedAfterAnAttempt = "refused-after-an-attempt",
-    /// A forwarded request has no lease, its connection is never reset, and its cancellation is noticed too late.
+    /// A request that got 503 is executed when a cut ends: it has no lease, and its connection is not reset.
     LateRequestExecuted = "late-request-executed",
     /// Requests are proposed whatever their lease says, so only a reset or a cancellation that arrives can stop them.
     LeaseIgnored = "lease-ignored",

@@ -11,6 +11,8 @@ use tokio::task::yield_now;
 
 /// Tasks that may continue at once: far less than a millisecond of work.
 const MAX_CONCURRENT: usize = 8;
+/// So many bytes count as one task.
+const BYTES_PER_TASK: u64 = 64 << 10;
 
 /// Clones share it.
 #[derive(Clone, Debug)]
@@ -26,12 +28,13 @@ impl Admission {
     /// Resolves when the caller may continue, in the order of the calls. Callers must await or drop it: a slot that
     /// was assigned and not taken is missing for all others.
     pub(crate) async fn admitted(&self) {
-        self.admitted_as(1).await;
+        self.admitted_with(1).await;
     }
 
-    /// The same for a task with the work of so many.
-    pub(crate) async fn admitted_as(&self, tasks: usize) {
-        let slots = u32::try_from(tasks.min(MAX_CONCURRENT)).unwrap_or(1);
+    /// The same for a task that decodes or encodes so many bytes.
+    pub(crate) async fn admitted_with(&self, bytes: u64) {
+        let slots =
+            u32::try_from(bytes.div_ceil(BYTES_PER_TASK).min(MAX_CONCURRENT as u64)).unwrap_or(1);
         // Never closed.
         let _slots = self.0.acquire_many(slots).await;
         yield_now().await;

@@ -4,21 +4,34 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{Mutex, watch};
-use tokio::time::sleep;
+use tokio::sync::{Mutex, oneshot, watch};
+use tokio::time::{sleep, timeout};
+use zonemq_queue::command::Reply;
+use zonemq_queue::message::Content;
 
 /// Smaller bodies are not counted and never wait: they are part of the memory of a connection.
 pub(crate) const SMALL_BYTES: u64 = 16 << 10;
+/// Bodies up to this size do not wait behind larger ones.
+const MEDIUM_BYTES: u64 = 128 << 10;
 /// A client that neither sends nor reads for this long loses its body's memory to others that wait.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The size of the messages in a reply, unless it is small.
+pub(crate) fn large_size(reply: &Reply) -> Option<u64> {
+    Some(reply.as_ref().ok()?.received_bytes(Content::size_bytes)).filter(|it| *it > SMALL_BYTES)
+}
+
 /// Unlike a semaphore, it can be overdrawn by a body that exists already. Clones share it.
 #[derive(Clone, Debug)]
-pub(crate) struct BodyMemory {
+pub(crate) struct BodyMemory(Arc<[Pool; 2]>);
+
+/// The memory for medium bodies, or for large ones.
+#[derive(Debug)]
+struct Pool {
     limit_bytes: u64,
     used_bytes: watch::Sender<u64>,
     /// Held by the first of those that wait.
-    turn: Arc<Mutex<()>>,
+    turn: Mutex<()>,
 }
 
 /// Bytes that count as used until it is dropped.
@@ -29,41 +42,56 @@ pub(crate) struct Reservation {
 }
 
 impl BodyMemory {
+    /// Medium bodies get half as much again.
     pub(crate) fn new(limit_bytes: u64) -> BodyMemory {
-        BodyMemory {
+        let pool = |limit_bytes| Pool {
             limit_bytes,
             used_bytes: watch::Sender::default(),
-            turn: Arc::default(),
-        }
+            turn: Mutex::default(),
+        };
+        BodyMemory(Arc::new([limit_bytes / 2, limit_bytes].map(pool)))
     }
 
-    /// Waits until so many bytes are free, in the order of the calls. More than the limit needs all of it.
+    /// The pool of a body, and what it counts there. No single body takes all, so one slow client blocks few others.
+    fn pool(&self, bytes: u64) -> (&Pool, u64) {
+        let pool = &self.0[usize::from(bytes > MEDIUM_BYTES)];
+        (pool, bytes.min(pool.limit_bytes / 4 * 3))
+    }
+
+    /// Waits until so many bytes are free, in the order of the calls.
     pub(crate) async fn reserve(&self, bytes: u64) -> Reservation {
-        let _turn = self.turn.lock().await;
-        let most = self.limit_bytes.saturating_sub(bytes);
+        let (pool, counted) = self.pool(bytes);
+        let _turn = pool.turn.lock().await;
         // The sender is in `self`.
-        let _ = self
+        let _ = pool
             .used_bytes
             .subscribe()
-            .wait_for(|used| *used <= most)
+            .wait_for(|used| used + counted <= pool.limit_bytes)
             .await;
         self.take(bytes)
+    }
+
+    /// Whether bodies of this size are so far above the limit that no further one may be kept.
+    pub(crate) fn is_overdrawn(&self, bytes: u64) -> bool {
+        let (pool, _) = self.pool(bytes);
+        *pool.used_bytes.borrow() >= pool.limit_bytes / 2 * 3
     }
 
     /// Resolves when a transfer that makes no progress from now on must end, because others wait.
     pub(crate) async fn until_stall_blocks_others(self) {
         sleep(STALL_TIMEOUT).await;
-        while self.turn.try_lock().is_ok() {
+        while self.0.iter().all(|it| it.turn.try_lock().is_ok()) {
             sleep(STALL_TIMEOUT / 6).await;
         }
     }
 
     /// Counts bytes whether or not they are free.
     pub(crate) fn take(&self, bytes: u64) -> Reservation {
-        self.used_bytes.send_modify(|used| *used += bytes);
+        let (pool, bytes) = self.pool(bytes);
+        pool.used_bytes.send_modify(|used| *used += bytes);
         Reservation {
             bytes,
-            used_bytes: self.used_bytes.clone(),
+            used_bytes: pool.used_bytes.clone(),
         }
     }
 
@@ -73,9 +101,25 @@ impl BodyMemory {
             ..=SMALL_BYTES => body,
             bytes => Bytes::from_owner(Counted {
                 body,
-                _reserved: self.take(bytes),
+                _guard: self.take(bytes),
             }),
         }
+    }
+
+    /// The same for a body on its way to a peer. It stops counting if it stalls, because that peer may be cut off.
+    pub(crate) fn count_briefly(&self, body: Bytes) -> Bytes {
+        if body.len() as u64 <= SMALL_BYTES {
+            return body;
+        }
+        let (reserved, (guard, dropped)) = (self.take(body.len() as u64), oneshot::channel::<()>());
+        tokio::spawn(async move {
+            let _ = timeout(STALL_TIMEOUT, dropped).await;
+            drop(reserved);
+        });
+        Bytes::from_owner(Counted {
+            body,
+            _guard: guard,
+        })
     }
 }
 
@@ -85,12 +129,12 @@ impl Drop for Reservation {
     }
 }
 
-struct Counted {
+struct Counted<G> {
     body: Bytes,
-    _reserved: Reservation,
+    _guard: G,
 }
 
-impl AsRef<[u8]> for Counted {
+impl<G> AsRef<[u8]> for Counted<G> {
     fn as_ref(&self) -> &[u8] {
         &self.body
     }
@@ -111,5 +155,15 @@ mod tests {
         assert!(fits(400 << 10) && !fits(500 << 10));
         drop(rest_of_large);
         assert!(fits(10 << 20), "a body above the limit passes alone");
+    }
+
+    #[test]
+    fn one_huge_body_leaves_room_and_a_medium_one_passes_all_large_ones() {
+        let memory = BodyMemory::new(8 << 20);
+        let fits = |bytes| memory.reserve(bytes).now_or_never().is_some();
+        let _first = memory.take(10 << 20);
+        assert!(fits(1 << 20) && !memory.is_overdrawn(1 << 20));
+        let _second = memory.take(10 << 20);
+        assert!(memory.is_overdrawn(1 << 20) && !fits(1 << 20) && fits(20_000));
     }
 }

@@ -210,6 +210,7 @@ impl Node {
             disk_monitor: disk_monitor.clone(),
             lacks_disk_space: Arc::default(),
             memory: Arc::default(),
+            replies: BodyMemory::new(config.memory_budget.bodies_bytes()),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
             partition_readings: PartitionReadings::default(),

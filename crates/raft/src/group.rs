@@ -15,7 +15,7 @@ use zonemq_wal::{GroupId, RecoveredGroup};
 use zonemq_world::World;
 
 use crate::backup::capture::BackupSupport;
-use crate::batching::batch::{Attached, PendingReply, ProposeError};
+use crate::batching::batch::{Attached, ProposeError};
 use crate::batching::distance::Distance;
 use crate::batching::proposer::Proposer;
 use crate::bootstrap::discovery::Discovery;
@@ -330,14 +330,20 @@ impl Group {
         request: Box<Request>,
         attached: Vec<Attached>,
     ) -> Result<Reply, ProposeError> {
-        let reply = self.proposer.propose(request, attached).await?;
-        let filled = self.contents.fill(reply).await;
-        filled.map_err(|_| ProposeError::Unreadable)
+        self.read_bodies(self.proposer.propose(request, attached).await?)
+            .await
     }
 
-    /// Waits for the reply to an attached request.
-    pub async fn reply(&self, pending: PendingReply) -> Result<Reply, ProposeError> {
-        let reply = pending.0.await.map_err(|_| ProposeError::Unknown)??;
+    /// Executes a request, and leaves it to the caller to [read the bodies](Self::read_bodies) of its reply.
+    pub async fn propose_unread(
+        &self,
+        request: Box<Request>,
+    ) -> Result<Reply<ContentLocation>, ProposeError> {
+        self.proposer.propose(request, Vec::new()).await
+    }
+
+    /// Completes a reply with the bodies of its messages.
+    pub async fn read_bodies(&self, reply: Reply<ContentLocation>) -> Result<Reply, ProposeError> {
         let filled = self.contents.fill(reply).await;
         filled.map_err(|_| ProposeError::Unreadable)
     }

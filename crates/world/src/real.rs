@@ -1,11 +1,12 @@
 //! The real world: system clocks, files, TCP and random numbers.
 
+mod tcp;
+
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::future::Future;
 use std::io;
 #[cfg(target_os = "linux")]
 use std::io::IoSliceMut;
-use std::net::SocketAddr;
 #[cfg(target_os = "linux")]
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -20,15 +21,12 @@ use rand::{Rng, TryRngCore};
 use rustix::fs::{Mode, OFlags, fsync};
 use rustix::io::{Errno, retry_on_intr};
 use rustix::time::{ClockId, clock_gettime};
-use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::time::sleep;
 
+pub use self::tcp::Tcp;
 use crate::os_errors::{has_no_folder_syncs, is_lack_of_files};
 use crate::ownership::give_to_folder_owner;
-use crate::{
-    Address, Clock, Disk, DiskFile, Host, Listener, Network, OpenMode, Random, Urgency, Usage,
-    World,
-};
+use crate::{Clock, Disk, DiskFile, OpenMode, Random, Urgency, Usage, World};
 
 /// The pause before another attempt if there are too many open files.
 const RETRY: Duration = Duration::from_millis(50);
@@ -418,57 +416,6 @@ impl DiskFile for OpenFile {
 
     #[cfg(not(target_os = "linux"))]
     fn uncache(&self, _bytes: Range<u64>) {}
-}
-
-/// TCP connections without Nagle's algorithm.
-#[derive(Clone, Debug, Default)]
-pub struct Tcp;
-
-impl Network for Tcp {
-    type Stream = TcpStream;
-    type Listener = TcpListener;
-
-    async fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        TcpListener::bind(address).await
-    }
-
-    async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
-        Ok(match &address.host {
-            Host::Ip(ip) => vec![SocketAddr::new(*ip, address.port)],
-            Host::Name(name) => lookup_host((name.as_str(), address.port)).await?.collect(),
-        })
-    }
-
-    async fn connect(&self, address: &Address) -> io::Result<TcpStream> {
-        let stream = match &address.host {
-            Host::Ip(ip) => TcpStream::connect((*ip, address.port)).await?,
-            Host::Name(name) => TcpStream::connect((name.as_str(), address.port)).await?,
-        };
-        stream.set_nodelay(true)?;
-        Ok(stream)
-    }
-
-    async fn connect_abortive(&self, address: &Address) -> io::Result<TcpStream> {
-        let stream = self.connect(address).await?;
-        stream.set_zero_linger()?;
-        Ok(stream)
-    }
-}
-
-impl Listener for TcpListener {
-    type Stream = TcpStream;
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        TcpListener::local_addr(self)
-    }
-
-    async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        let (stream, peer) = TcpListener::accept(self).await?;
-        // macOS refuses this if the peer has already reset the connection. That is no failure of the listener, and the
-        // first read reports it.
-        let _ = stream.set_nodelay(true);
-        Ok((stream, peer))
-    }
 }
 
 #[cfg(test)]

@@ -391,9 +391,15 @@ fn injected_bugs_are_detected() {
             "recovered-home-prevails",
             "half-done-looks-done",
             "unheard-partition-skipped",
+            "late-request-executed",
+            "lease-ignored",
+            "resumed-under-a-new-id",
+            "router-mixes-clusters",
+            "nearest-partition-fills",
+            "upgrade-overtakes-home",
         ],
     );
-    assert!(text.contains("36 of 36 bugs caught"), "{text}");
+    assert!(text.contains("42 of 42 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
 }
 

@@ -14,6 +14,7 @@ use zonemq_sqs::QueueNames;
 use super::arn_lookup;
 use super::context::ApiContext;
 use super::service_call::{self, Call};
+use crate::body_memory::large_size;
 
 /// A call that had no effect, and whose queue may not exist.
 pub(crate) struct Missed {
@@ -101,6 +102,7 @@ pub(crate) async fn answer(
             call.unavailable(&rejection, request_id)
         }
         Ok(reply) => {
+            let _counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
             if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
                 (&reply, &mut call)
             {

@@ -15,14 +15,14 @@ use crate::body_memory::{BodyMemory, Reservation, SMALL_BYTES};
 
 /// A message of 1 MiB may need six times as much in JSON escapes; the rest is for other fields.
 const MAX_BODY_BYTES: usize = 8 << 20;
+/// What a body of unknown length reserves.
+const LIKELY_BYTES: usize = 2 << 20;
 /// Slower clients are disconnected.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Limits for reading and discarding the rest of a body that is too large.
 const MAX_DRAINED_BYTES: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// For [`Admission`], so many bytes count as one task.
-const BYTES_PER_TASK: usize = 64 << 10;
 /// A large request waits at most this long for memory.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -61,11 +61,7 @@ impl RequestBodies {
             }
             // Decoding hundreds of large bodies in a row would delay the heartbeats.
             Ok(Ok((ref large, Some(_)))) => {
-                Box::pin(
-                    self.admission
-                        .admitted_as(large.len().div_ceil(BYTES_PER_TASK)),
-                )
-                .await;
+                Box::pin(self.admission.admitted_with(large.len() as u64)).await;
             }
             _ => {}
         }
@@ -78,7 +74,7 @@ impl RequestBodies {
             .size_hint()
             .upper()
             .and_then(|it| usize::try_from(it).ok());
-        let length = known.unwrap_or(usize::MAX).min(MAX_BODY_BYTES);
+        let length = known.unwrap_or(LIKELY_BYTES).min(MAX_BODY_BYTES);
         let (mut whole, mut reserved) = (Vec::new(), None);
         while let Some(part) = self
             .next_part(body, reserved.is_some())
@@ -105,8 +101,8 @@ impl RequestBodies {
             // Copied at once, so that the connection can use its buffer again.
             whole.extend_from_slice(&part);
         }
-        // A body of unknown length has reserved the maximum.
-        let reserved = reserved.map(|_maximum| self.memory.take(whole.len() as u64));
+        // A body of unknown length has reserved a guess.
+        let reserved = reserved.map(|_guess| self.memory.take(whole.len() as u64));
         Ok((whole.into(), reserved))
     }
 

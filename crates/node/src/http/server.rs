@@ -350,7 +350,7 @@ mod tests {
         let mut client = connect(&server).await;
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
         sleep(IDLE_TIMEOUT / 2).await;
-        assert!(memory.reserve(1).now_or_never().is_none());
+        assert!(memory.reserve(1 << 20).now_or_never().is_none());
         timeout(SECOND, memory.reserve(1 << 20))
             .await
             .expect("the connection is closed");

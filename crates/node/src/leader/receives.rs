@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep_until};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
+use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 use zonemq_raft::{Attached, Lease, ProposeError};
@@ -18,6 +19,7 @@ use super::long_polling::{Offer, Waiter, Wakeup};
 use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
+use crate::body_memory::{Reservation, SMALL_BYTES};
 
 /// The most receivers that one send or publish considers. Others are woken after its commit.
 const MAX_OFFERS: usize = 128;
@@ -81,7 +83,7 @@ impl LeaderService {
                 });
             }
         }
-        let reply = self.group.propose(request).await;
+        let reply = self.group.propose_unread(request).await;
         let reply = self.after_receive(&queue, reply).await?;
         // Another receiver was faster.
         Ok(if is_long && is_empty(&reply) {
@@ -305,7 +307,7 @@ impl LeaderService {
     ) -> Result<Reply, ProposeError> {
         let command = &poll.request.command;
         let reply = if let Some(pending) = wakeup {
-            self.group.reply(pending).await
+            pending.wait().await
         } else {
             self.wake_another_soon(queue);
             if let Some(cluster) = &self.cluster_group {
@@ -313,7 +315,7 @@ impl LeaderService {
             }
             match poll.by.as_ref().and_then(|by| self.refusal(by, command)) {
                 Some(refusal) => Ok(Err(refusal)),
-                None => self.group.propose(poll.request.clone()).await,
+                None => self.group.propose_unread(poll.request.clone()).await,
             }
         };
         let reply = self.after_receive(queue, reply).await?;
@@ -330,16 +332,31 @@ impl LeaderService {
     async fn after_receive(
         &self,
         queue: &QueueKey,
-        reply: Result<Reply, ProposeError>,
+        reply: Result<Reply<ContentLocation>, ProposeError>,
     ) -> Result<Reply, ProposeError> {
         match self.readiness(queue) {
             Readiness::Now => self.waiters.wake(queue, 1),
             Readiness::At(at) => self.waiters.wake_at(at, queue),
             Readiness::Empty | Readiness::NoQueue => {}
         }
+        let reply = self.after_arrival(reply?).await;
+        let _reserved = match reply
+            .as_ref()
+            .map_or(0, |it| it.received_bytes(|it| it.length as usize))
+        {
+            ..=SMALL_BYTES => None,
+            bytes => Some(Box::pin(self.make_room(bytes)).await),
+        };
         Ok(self
             .encryption
-            .decrypt_reply(self.after_arrival(reply?).await))
+            .decrypt_reply(self.group.read_bodies(reply).await?))
+    }
+
+    /// One publish can answer a thousand receivers. Reading all their bodies in a row would also delay the heartbeats.
+    async fn make_room(&self, bytes: u64) -> Reservation {
+        let reserved = self.replies.reserve(bytes).await;
+        self.admission.admitted_with(bytes).await;
+        reserved
     }
 
     async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {

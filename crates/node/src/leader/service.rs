@@ -26,6 +26,7 @@ use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
 use crate::admission::Admission;
+use crate::body_memory::BodyMemory;
 use crate::encryption::message_bodies::Encryption;
 use crate::policies::authorizer::{Authorizer, States};
 use crate::policies::new_policy::NewPolicy;
@@ -47,6 +48,8 @@ pub(crate) struct LeaderService {
     /// Whether too few voters of this queue group have free space.
     pub(crate) lacks_disk_space: Arc<AtomicBool>,
     pub(crate) memory: Arc<MemoryMonitor>,
+    /// The received messages that this node reads as a leader, until they have left for the node of their client.
+    pub(crate) replies: BodyMemory,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
     pub(crate) partition_readings: PartitionReadings,
@@ -279,7 +282,7 @@ impl LeaderService {
     }
 
     /// The reply for the client, once the messages that its command has sent to other groups have arrived.
-    pub(super) async fn after_arrival(&self, reply: Reply) -> Reply {
+    pub(super) async fn after_arrival<C>(&self, reply: Reply<C>) -> Reply<C> {
         let Ok(Outcome::Sending(sending)) = reply else {
             return reply;
         };

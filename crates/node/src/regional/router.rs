@@ -17,7 +17,8 @@ use http_body_util::Full;
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_sqs::{Denial, transport};
 use zonemq_world::{Address, AnyWorld, Listener, Random, World};
@@ -51,6 +52,8 @@ use crate::tls::certificate::ShownCertificate;
 
 /// A receive is not resumed later than this: the longest wait time, and the default request timeout.
 const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
+/// After the start, requests wait this long for the nodes to answer their probes.
+const FIRST_ANSWERS: Duration = Duration::from_secs(2);
 const RESUME_PAUSE: Duration = Duration::from_millis(20);
 /// A receive whose lease has ended waits this long for a reply that is on its way.
 const LAST_REPLY: Duration = Duration::from_millis(500);
@@ -87,7 +90,7 @@ pub struct RegionalRouter {
 }
 
 impl RegionalRouter {
-    /// Starts to listen. Requests get 503 until a node has answered.
+    /// Starts to listen. Unless a node answers soon, requests get 503 until one does.
     pub fn start(
         world: AnyWorld,
         config: RouterConfig,
@@ -129,6 +132,7 @@ impl RegionalRouter {
         let forwarder = Arc::new(Forwarder {
             receives: Arc::new(Session::new(world.random().next_u64())),
             world,
+            started: Instant::now(),
             port: address.port(),
             keys,
             choice,
@@ -169,6 +173,7 @@ impl RegionalRouter {
 
 struct Forwarder {
     world: AnyWorld,
+    started: Instant,
     port: u16,
     keys: Arc<[RouterKey]>,
     /// Numbers the receives.
@@ -261,6 +266,7 @@ impl Forwarder {
         // A leader of release 0.3 could repeat an empty reply for as long as the receive keeps its id.
         let is_resumable = needed == Reach::Majority
             && is_receive(request)
+            && !is_injected(Bug::LateRequestExecuted)
             && self
                 .choice
                 .borrow()
@@ -341,6 +347,14 @@ impl Forwarder {
 
     /// Full nodes come last. There, a request waits for its turn.
     async fn connect(&self, needed: Reach) -> Result<Connected, String> {
+        if self.choice.borrow().nodes.is_empty() {
+            let mut choice = self.choice.clone();
+            let _ = Box::pin(timeout_at(
+                self.started + FIRST_ANSWERS,
+                choice.wait_for(|it| !it.nodes.is_empty()),
+            ))
+            .await;
+        }
         let mut nodes = self.choice.borrow().nodes.clone();
         if nodes.first().is_some_and(|it| !it.has_room()) {
             nodes.sort_by_cached_key(|it| !it.has_room());

@@ -1,35 +1,27 @@
-//! Which queue groups are on nodes that store much more than others, or have much less space left.
+//! Which queue groups are on nodes that store much more than others, or have much less space left. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use tokio::time::Instant;
 use zonemq_admin::responses::DiskSpace;
-use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::ids::QueueKey;
-
-use super::route::Route;
-use super::router::Router;
 
 /// A node may hold a tenth more messages than others, and so many more.
 const TOLERATED_MESSAGES: u64 = 200;
 /// With so much free space, a disk counts as empty.
 const AMPLE_BYTES: u64 = 8 << 30;
-const UPDATE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The crowded groups, and when they were found.
 #[derive(Debug, Default)]
-pub(super) struct Balance(BTreeSet<u32>, Option<Instant>);
+pub(super) struct Balance(pub(super) BTreeSet<u32>, pub(super) Option<Instant>);
 
-struct Group {
-    id: u32,
-    voters: BTreeSet<u64>,
-    messages: u64,
+pub(super) struct Group {
+    pub(super) id: u32,
+    pub(super) voters: BTreeSet<u64>,
+    pub(super) messages: u64,
 }
 
 /// A group is as full as its fullest node. So none is crowded if all have the same nodes, and never all are.
-fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTreeSet<u32> {
+pub(super) fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTreeSet<u32> {
     let mut stored: BTreeMap<u64, u64> = BTreeMap::new();
     for group in groups {
         for node in &group.voters {
@@ -54,41 +46,6 @@ fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTreeSet<u32> 
         !has_space(group) || backlog(group) > least + least / 10 + TOLERATED_MESSAGES
     };
     groups.iter().filter(is_crowded).map(|it| it.id).collect()
-}
-
-impl Router {
-    /// The crowded groups, for a send to this queue.
-    pub(super) fn crowded_groups(&self, queue: &QueueKey) -> BTreeSet<u32> {
-        let estimate = |route: &Route| {
-            let report = route.current_report()?;
-            // A report is up to a second old. A replica here tells whether consumers have kept up since.
-            let waiting = route.replica().map_or(u64::MAX, |it| {
-                it.group.read(|state| state.visible_messages(queue))
-            });
-            let messages = report.messages + route.sent_since_report.load(Relaxed).min(waiting);
-            Some(Group {
-                id: route.id.0,
-                voters: report.members.all_voters(),
-                messages,
-            })
-        };
-        let mut known = self.groups.balance.lock();
-        if known.1.is_none_or(|at| at.elapsed() >= UPDATE_PAUSE)
-            && !is_injected(Bug::NearestPartitionFills)
-        {
-            let groups: Vec<Group> = self
-                .groups
-                .queue_groups()
-                .iter()
-                .filter_map(estimate)
-                .collect();
-            *known = Balance(
-                crowded(&groups, &self.reports.disks()),
-                Some(Instant::now()),
-            );
-        }
-        known.0.clone()
-    }
 }
 
 #[cfg(test)]

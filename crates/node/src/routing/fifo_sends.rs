@@ -1,13 +1,18 @@
 //! Sends to a spread FIFO queue: each message goes to the owner of its message group, during the hand-over by way of the
 //! home (`queue/src/spread/hand_over.rs`).
 
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
 use futures_util::future::{join_all, try_join_all};
+use tokio::time::{Instant, sleep};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::message::{NewMessage, SentMessage};
 
 use super::partitions::{Partitions, pick, split};
 use super::route::Route;
 use super::router::{Unavailable, has_stored};
+use super::unfinished_batches::REPEAT_PAUSE;
 
 /// The result for one message. `IsSpread` means that it has not found its partition yet.
 type Sent = Result<SentMessage, CommandError>;
@@ -54,13 +59,10 @@ impl Partitions<'_> {
         {
             return Ok(Err(error));
         }
-        let sends = parts.iter().map(|(owner, positions)| {
-            self.send_to_owner(groups.route(*owner), pick(messages, positions))
-        });
-        let replies: Vec<Reply> = join_all(sends)
-            .await
-            .into_iter()
-            .collect::<Result<_, _>>()?;
+        let owners = parts
+            .iter()
+            .map(|(owner, positions)| (groups.route(*owner), pick(messages, positions)));
+        let replies = self.send_parts(&owners.collect::<Vec<_>>()).await?;
         let is_stored_in_part = replies.iter().any(has_stored);
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
             match fill(&mut each, positions, reply) {
@@ -70,6 +72,41 @@ impl Partitions<'_> {
             }
         }
         Ok(Ok(Outcome::Sent(each)))
+    }
+
+    /// Under overload, one partition may take its part of a batch while another refuses. The client would send all parts
+    /// again. So the refused ones are repeated here, and this node refuses new batches for the queue meanwhile.
+    async fn send_parts(
+        self,
+        parts: &[(&Route, Vec<NewMessage>)],
+    ) -> Result<Vec<Reply>, Unavailable> {
+        let unfinished = &self.router.groups.unfinished_batches;
+        if parts.len() > 1 && unfinished.are_in(self.queue) {
+            return Ok(vec![Err(CommandError::Overloaded)]);
+        }
+        let (end, refused) = (
+            Instant::now() + self.router.request_timeout / 2,
+            &AtomicUsize::new(0),
+        );
+        let sends = parts.iter().map(|(owner, messages)| async move {
+            loop {
+                let reply = self.send_to_owner(owner, messages.clone()).await?;
+                if reply != Err(CommandError::Overloaded)
+                    || refused.fetch_add(1, Relaxed) + 1 == parts.len()
+                    || Instant::now() >= end
+                {
+                    return Ok(reply);
+                }
+                unfinished.note(self.queue);
+                sleep(REPEAT_PAUSE).await;
+                // If all parts are refused, nothing is stored.
+                if refused.load(Relaxed) == parts.len() {
+                    return Ok(reply);
+                }
+                refused.fetch_sub(1, Relaxed);
+            }
+        });
+        join_all(sends).await.into_iter().collect()
     }
 
     async fn send_to_owner(

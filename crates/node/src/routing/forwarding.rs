@@ -149,7 +149,9 @@ pub(crate) async fn serve(
             }
             let encoded = codec::encode(&answer);
             drop(answer);
-            reply.send(encoded.into()).await;
+            reply
+                .send(groups.of_cluster().replies.count_briefly(encoded.into()))
+                .await;
         });
     }
 }

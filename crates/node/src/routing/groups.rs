@@ -17,6 +17,7 @@ use zonemq_raft::{Group, GroupId, Leadership};
 use super::balance::Balance;
 use super::lines::Lines;
 use super::route::Route;
+use super::unfinished_batches::UnfinishedBatches;
 use super::ways::Ways;
 use crate::leader::queue_samples::ReplicaPeriods;
 use crate::leader::service::LeaderService;
@@ -38,6 +39,7 @@ pub(crate) struct Groups {
     /// The receivers of spread queues.
     pub(super) polls: Lines,
     pub(super) balance: Mutex<Balance>,
+    pub(super) unfinished_batches: UnfinishedBatches,
     /// What other nodes reach.
     pub(super) ways: Mutex<Ways>,
     /// Until when the channels of each group count as lagging.
@@ -75,6 +77,7 @@ impl Groups {
             news: watch::Sender::default(),
             polls: Lines::default(),
             balance: Mutex::default(),
+            unfinished_batches: UnfinishedBatches::default(),
             ways: Mutex::default(),
             lagging: watch::Sender::default(),
             started: Instant::now(),

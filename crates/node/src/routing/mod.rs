@@ -23,4 +23,5 @@ mod routed_request;
 pub(crate) mod router;
 mod rules;
 mod spread_requests;
+mod unfinished_batches;
 pub(crate) mod ways;

@@ -1,10 +1,21 @@
 //! Which partition of a spread queue a standard send prefers.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::ids::QueueKey;
+
+use super::balance::{Balance, Group, crowded};
 use super::route::Route;
 use super::router::Router;
 
 /// A partition with so many open requests from this node is busy.
 const BUSY_REQUESTS: usize = 4;
+/// The crowded groups are found at most this often.
+const UPDATE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Where the leader of a partition is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,6 +46,39 @@ impl Preference {
 }
 
 impl Router {
+    /// The crowded groups, for a send to this queue.
+    pub(super) fn crowded_groups(&self, queue: &QueueKey) -> BTreeSet<u32> {
+        let estimate = |route: &Route| {
+            let report = route.current_report()?;
+            // A report is up to a second old. A replica here tells whether consumers have kept up since.
+            let waiting = route.replica().map_or(u64::MAX, |it| {
+                it.group.read(|state| state.visible_messages(queue))
+            });
+            let messages = report.messages + route.sent_since_report.load(Relaxed).min(waiting);
+            Some(Group {
+                id: route.id.0,
+                voters: report.members.all_voters(),
+                messages,
+            })
+        };
+        let mut known = self.groups.balance.lock();
+        if known.1.is_none_or(|at| at.elapsed() >= UPDATE_PAUSE)
+            && !is_injected(Bug::NearestPartitionFills)
+        {
+            let groups: Vec<Group> = self
+                .groups
+                .queue_groups()
+                .iter()
+                .filter_map(estimate)
+                .collect();
+            *known = Balance(
+                crowded(&groups, &self.reports.disks()),
+                Some(Instant::now()),
+            );
+        }
+        known.0.clone()
+    }
+
     pub(super) fn distance_to(&self, route: &Route) -> Distance {
         let members = self.groups.placed.borrow();
         let zone_of = |node| Some(&members.nodes().get(&node)?.addresses.zone);

@@ -1,19 +1,27 @@
 //! A receive of large messages waits until its response fits into the memory of this node. It does so before it takes
-//! them, so their visibility timeout does not run meanwhile.
+//! them, so their visibility timeout does not run meanwhile. If the size was not known and the reply does not fit, that is
+//! dropped, and asked for again when it does.
 
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
+use zonemq_queue::command::Reply;
 use zonemq_queue::ids::QueueKey;
 
 use super::router::Router;
-use crate::body_memory::{Reservation, SMALL_BYTES};
+use crate::body_memory::{Reservation, SMALL_BYTES, large_size};
 
 /// Time for a receive that has taken the last messages to get their bodies.
 const GRACE: Duration = Duration::from_millis(200);
+/// The replica here may be out of date, or its group without a leader.
+const LONGEST_RESERVATION: Duration = Duration::from_secs(1);
 
 impl Router {
+    pub(super) fn lacks_memory_for(&self, reply: &Reply) -> bool {
+        large_size(reply).is_some_and(|bytes| self.responses.is_overdrawn(bytes))
+    }
+
     /// The likely size of the response by the replicas of this node, unless it is small.
     pub(super) fn large_response(&self, queue: &QueueKey, max_messages: u64) -> Option<u64> {
         let bytes_in = |group: &zonemq_raft::Group| {
@@ -25,7 +33,16 @@ impl Router {
             } else {
                 bytes_in(&self.groups.route_to_queue(queue).replica()?.group)
             };
-        (bytes > SMALL_BYTES).then_some(bytes)
+        // A node that is short of memory may get no entries, and know messages that are long gone.
+        let is_short = || {
+            self.groups
+                .of_cluster()
+                .memory
+                .levels
+                .borrow()
+                .is_short(self.me)
+        };
+        (bytes > SMALL_BYTES && !is_short()).then_some(bytes)
     }
 
     /// Runs a receive once there is memory for so many bytes.
@@ -50,7 +67,8 @@ impl Router {
         queue: &QueueKey,
         max_messages: u64,
     ) -> Infallible {
-        while self.large_response(queue, max_messages).is_some() {
+        let end = Instant::now() + LONGEST_RESERVATION;
+        while self.large_response(queue, max_messages).is_some() && Instant::now() < end {
             sleep(GRACE).await;
         }
         drop(reserved);

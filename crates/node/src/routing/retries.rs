@@ -11,6 +11,7 @@ use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
 use super::ways::MAX_RELAYS;
+use crate::body_memory::large_size;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
 /// An attempt that has taken this long is given up if another way to the leader is found.
@@ -25,7 +26,7 @@ impl Router {
     ) -> Result<LeaderReply, Unavailable> {
         let deadline = Instant::now() + self.request_timeout + routed.extra_time();
         let mut leadership = route.leadership.clone();
-        let mut last_error = None;
+        let (mut last_error, mut reserved) = (None, None);
         loop {
             let leader = leadership.borrow_and_update().leader;
             let via = route.detour.borrow().map(|it| it.via);
@@ -37,10 +38,14 @@ impl Router {
                     .is_err()
                     || Instant::now() >= deadline
             };
+            let mut lacking = None;
             tokio::select! {
                 // A request is nearly always woken by its reply, and then polls nothing else.
                 biased;
                 result = self.attempt(route, leader, routed) => match result {
+                    Ok(LeaderReply::Done(reply)) if reserved.is_none() && self.lacks_memory_for(&reply) => {
+                        lacking = large_size(&reply);
+                    }
                     Ok(LeaderReply::Done(reply)) if routed.was_repeated() => {
                         return Unavailable::if_throttled(reply).map(LeaderReply::Done);
                     }
@@ -57,6 +62,11 @@ impl Router {
                 is_late = is_late => if is_late {
                     return Err(self.unavailable(route, leader, last_error));
                 },
+            }
+            if let Some(bytes) = lacking {
+                // The next attempt gets the stored reply. A receive has a deadline of its own.
+                reserved = Some(Box::pin(self.responses.reserve(bytes)).await);
+                continue;
             }
             tokio::select! {
                 Ok(()) = leadership.changed() => {}

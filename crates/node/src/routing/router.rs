@@ -269,7 +269,8 @@ impl Router {
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let since = Resumable::start();
-        let mut waits = should_wait_first(route, command, requester);
+        // A resumed receive may have a stored reply.
+        let mut waits = !Resumable::is_resumed() && should_wait_first(route, command, requester);
         if waits {
             self.groups.of_cluster().admission.admitted().await;
         }

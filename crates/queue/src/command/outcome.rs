@@ -95,6 +95,16 @@ pub struct Notified<C = Content> {
 }
 
 impl<C> Outcome<C> {
+    /// The sum of the sizes of the received messages.
+    pub fn received_bytes(&self, size: fn(&C) -> usize) -> u64 {
+        match self {
+            Outcome::Received(each) => each.iter().map(|it| size(&it.content) as u64).sum(),
+            Outcome::Notified(each) => each.iter().map(|it| size(&it.message.content) as u64).sum(),
+            Outcome::Sending(sending) => sending.outcome.received_bytes(size),
+            _ => 0,
+        }
+    }
+
     /// Whether it is that of a receive that has taken messages.
     pub fn has_messages(&self) -> bool {
         match self {

@@ -89,7 +89,7 @@ fn without_a_majority_there_is_no_leader_and_nothing_is_lost() {
 }
 
 #[test]
-fn cut_link_between_leader_and_follower_affects_only_that_follower() {
+fn cut_link_between_leader_and_follower_is_bypassed_through_a_third_node() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(1, 3)]));
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
@@ -97,12 +97,11 @@ fn cut_link_between_leader_and_follower_affects_only_that_follower() {
         says.contains("2 of 3 voters (nodes whose votes count) stay connected"),
         "{says}"
     );
-    assert!(says.contains("zone c are not served there, because n3 cannot reach the leader"));
-    // n1 serves clients only if n1 or n2 leads.
+    assert!(says.contains("Clients of all zones are served"), "{says}");
     let bridge = cluster(3, None).with_effects(&both_ways(&[1], &[3]));
     let prediction = predict(&bridge, &[], TIMEOUT, None);
     assert_eq!(prediction.leadership, changes(&[1, 2, 3]));
-    assert_eq!(prediction.zones[0].perhaps_by, [1]);
+    assert_eq!(prediction.zones[0].served_by, [1]);
     assert_eq!(prediction.zones[1].served_by, [2]);
 }
 

@@ -1,0 +1,30 @@
+//! The spread FIFO queues for which this node repeats a part of a batch that an overloaded partition has refused.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use zonemq_queue::ids::QueueKey;
+
+/// The pause before such a part is repeated.
+pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
+
+/// For each queue, the time by which the last repetition has its place in the backlog, or is refused again.
+#[derive(Debug, Default)]
+pub(super) struct UnfinishedBatches(Mutex<BTreeMap<QueueKey, Instant>>);
+
+impl UnfinishedBatches {
+    pub(super) fn note(&self, queue: &QueueKey) {
+        let (now, mut all) = (Instant::now(), self.0.lock());
+        all.retain(|_, until| now < *until);
+        all.insert(queue.clone(), now + 2 * REPEAT_PAUSE);
+    }
+
+    pub(super) fn are_in(&self, queue: &QueueKey) -> bool {
+        self.0
+            .lock()
+            .get(queue)
+            .is_some_and(|until| Instant::now() < *until)
+    }
+}

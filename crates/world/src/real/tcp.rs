@@ -1,0 +1,59 @@
+//! The real network.
+
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::net::{TcpListener, TcpStream, lookup_host};
+
+use crate::{Address, Host, Listener, Network};
+
+/// TCP connections without Nagle's algorithm.
+#[derive(Clone, Debug, Default)]
+pub struct Tcp;
+
+impl Network for Tcp {
+    type Stream = TcpStream;
+    type Listener = TcpListener;
+
+    async fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
+        TcpListener::bind(address).await
+    }
+
+    async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
+        Ok(match &address.host {
+            Host::Ip(ip) => vec![SocketAddr::new(*ip, address.port)],
+            Host::Name(name) => lookup_host((name.as_str(), address.port)).await?.collect(),
+        })
+    }
+
+    async fn connect(&self, address: &Address) -> io::Result<TcpStream> {
+        let stream = match &address.host {
+            Host::Ip(ip) => TcpStream::connect((*ip, address.port)).await?,
+            Host::Name(name) => TcpStream::connect((name.as_str(), address.port)).await?,
+        };
+        stream.set_nodelay(true)?;
+        Ok(stream)
+    }
+
+    async fn connect_abortive(&self, address: &Address) -> io::Result<TcpStream> {
+        let stream = self.connect(address).await?;
+        stream.set_zero_linger()?;
+        Ok(stream)
+    }
+}
+
+impl Listener for TcpListener {
+    type Stream = TcpStream;
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        TcpListener::local_addr(self)
+    }
+
+    async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        let (stream, peer) = TcpListener::accept(self).await?;
+        // macOS refuses this if the peer has already reset the connection. That is no failure of the listener, and the
+        // first read reports it.
+        let _ = stream.set_nodelay(true);
+        Ok((stream, peer))
+    }
+}
