@@ -44,6 +44,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let result = (given_up(&mut operator, leader).context("late requests"))
         .and_then(|()| serves(&mut operator, leader, slow, 1).context("slow link"))
         .and_then(|()| serves(&mut operator, leader, narrow, 200_000).context("narrow link"))
+        .and_then(|()| long_transfer(&mut operator, leader, narrow).context("long transfer"))
         .and_then(|()| {
             serves(&mut operator, leader, LinkRule::passing(Passage::Held), 1).context("cut link")
         });
@@ -69,6 +70,18 @@ fn given_up(operator: &mut Operator, leader: HostIndex) -> anyhow::Result<()> {
         "a purge that had got 503 has removed a later message"
     );
     Ok(())
+}
+
+/// One request is under way for longer than a peer may be silent, and than a lease lasts.
+fn long_transfer(operator: &mut Operator, leader: HostIndex, rule: LinkRule) -> anyhow::Result<()> {
+    let [from, to] = [operator.contact, leader].map(|it| operator.cluster.host(it).ip);
+    operator.cluster.fabric.set(from, to, rule);
+    operator.sqs(
+        "SendMessage",
+        QUEUE,
+        json!({"MessageBody": "x".repeat(850_000)}),
+    )?;
+    operator.sqs("PurgeQueue", QUEUE, json!({})).map(drop)
 }
 
 /// A receiver waits for longer than a lease, and gets one of four messages that are sent at once.

@@ -218,7 +218,8 @@ impl<N: Network> Connector<N> {
         accepted: &SetOnce<Greeting>,
     ) -> io::Result<()> {
         loop {
-            let frame = Frame::read_from(&mut reader).await?;
+            let frame =
+                Frame::read_with_progress(&mut reader, || self.reach.unanswered.heard()).await?;
             self.reach.unanswered.heard();
             match frame.content {
                 // Rpc id 0 concerns the connection itself.

@@ -276,22 +276,34 @@ impl Frame {
 
     /// Reads the next frame. Not cancel-safe: a dropped read loses its position in the stream.
     pub(crate) async fn read_from(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
-        Frame::read_within(MAX_FRAME_BYTES, stream).await
+        Frame::read_with_progress(stream, || {}).await
+    }
+
+    /// The same. `progress` is called whenever a part of the frame has arrived, and more is missing.
+    pub(crate) async fn read_with_progress(
+        stream: &mut (impl AsyncRead + Unpin),
+        progress: impl FnMut(),
+    ) -> io::Result<Frame> {
+        Frame::read_within(MAX_FRAME_BYTES, stream, progress).await
     }
 
     /// Reads the first frame of a peer that has not identified itself yet.
     pub(crate) async fn read_first(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
-        Frame::read_within(MAX_GREETING_BYTES, stream).await
+        Frame::read_within(MAX_GREETING_BYTES, stream, || {}).await
     }
 
-    async fn read_within(limit: usize, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
+    async fn read_within(
+        limit: usize,
+        stream: &mut (impl AsyncRead + Unpin),
+        progress: impl FnMut(),
+    ) -> io::Result<Frame> {
         let length = stream.read_u32().await? as usize;
         if !(9..=limit).contains(&length) {
             return Err(malformed("length"));
         }
         let kind = stream.read_u8().await?;
         let rpc_id = stream.read_u64().await?;
-        let body = read_body(stream, length - 9).await?;
+        let body = read_body(stream, length - 9, progress).await?;
         let content = match kind {
             1 => FrameContent::Greeting(body),
             2 => {
@@ -333,12 +345,18 @@ fn asked(body: &[u8]) -> io::Result<(Service, GroupId)> {
 }
 
 /// Reads this many bytes into uninitialised memory.
-async fn read_body(stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Bytes> {
+async fn read_body(
+    stream: &mut (impl AsyncRead + Unpin),
+    length: usize,
+    mut progress: impl FnMut(),
+) -> io::Result<Bytes> {
     let mut body = BytesMut::with_capacity(length);
     while body.len() < length {
         let rest = length - body.len();
         if stream.read_buf(&mut (&mut body).limit(rest)).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
+        } else if body.len() < length {
+            progress();
         }
     }
     Ok(body.freeze())

@@ -9,7 +9,7 @@ use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use zonemq_wal::GroupId;
 use zonemq_world::{Listener, Network, World};
 
@@ -17,6 +17,7 @@ use crate::codec;
 use crate::host::Host;
 use crate::log_throttle::LogThrottle;
 use crate::transport::accepted::{Accepted, Greeted};
+use crate::transport::connection::PING_INTERVAL;
 use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service};
 use crate::transport::handshake::{Greeting, GreetingError};
 use crate::transport::leases::{Leases, RenewalReply, RenewalRequest};
@@ -261,8 +262,22 @@ async fn read(
     let frames = &frames;
     let send = |rpc_id, content| async move { drop(frames.send(Frame { rpc_id, content }).await) };
     loop {
-        let Frame { rpc_id, content } =
-            timeout(SILENCE_LIMIT, Frame::read_from(&mut reader)).await??;
+        // On a narrow link, the peer's pings wait behind a large frame, and it would give up the connection.
+        let mut since = None;
+        let show_life = || {
+            if since.get_or_insert_with(Instant::now).elapsed() >= PING_INTERVAL {
+                since = Some(Instant::now());
+                let _ = frames.try_send(Frame {
+                    rpc_id: 0,
+                    content: FrameContent::Pong,
+                });
+            }
+        };
+        let Frame { rpc_id, content } = timeout(
+            SILENCE_LIMIT,
+            Frame::read_with_progress(&mut reader, show_life),
+        )
+        .await??;
         if server.peers.me.security.was_removed(peer) {
             // The peer learns the reason when it connects again.
             return Err(io::Error::other(GreetingError::Removed { from: peer }));
