@@ -94,14 +94,14 @@ async fn leader_that_can_send_but_not_receive_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_open_and_refused_connections_disconnect_a_follower() {
+async fn half_open_and_refused_connections_stop_replication_and_requests_take_a_detour() {
     let test = &FaultCluster::new().await;
     let [away, other] = test.followers;
     for word in ["half-open", "refuse", "cut"] {
         let words = format!("{word} n{away}-n{}", test.leader);
         let fault = test.inject(&words);
         test.assert_not_replicated_to(away).await;
-        assert_unavailable(&test.send(away, SHORT_TIMEOUT).await);
+        test.wait_until_serving(away).await;
         test.send(other, SHORT_TIMEOUT).await.expect("acknowledged");
         test.undo(&fault);
         test.wait_until_recovered().await;

@@ -50,24 +50,28 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn request_whose_response_is_lost_gets_503_and_is_not_repeated_by_the_router() {
+async fn after_lost_responses_a_send_gets_503_and_a_long_poll_gets_the_message_that_it_took() {
     let cluster = TestCluster::start();
     let regional = cluster.regional();
     let orders = Queue::create(&connect(regional), "orders", &[]).await;
-    let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 20, "VisibilityTimeout": 0});
+    let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 20, "VisibilityTimeout": 600});
     let receiver =
         tokio::spawn(async move { Api::at(regional).call("ReceiveMessage", &receive).await });
     until_orders_have(&cluster, "waiting_receivers", 1).await;
 
     let leader = cluster.leader().await;
     cluster.fault("lose-responses", &format!("n{leader}"));
-    let other = &cluster.clients_except(leader)[0];
-    orders.through(other).send("one").await;
-    // At another node, it would have got the message, which is visible again at once.
-    let answer = receiver.await.expect("no panic");
+    let send = json!({"QueueUrl": orders.url, "MessageBody": "the only one"});
+    let sender = tokio::spawn(async move { Api::at(regional).call("SendMessage", &send).await });
+    until_orders_have(&cluster, "in_flight", 1).await;
+    cluster.fault("kill", &format!("n{leader}"));
+    let answer = sender.await.expect("no panic");
     assert_eq!(answer.status, 503, "{answer:?}");
     assert!(answer.body.contains("may still take effect"), "{answer:?}");
-    assert_eq!(orders.receive_one().await.body(), Some("one"));
+    let answer = receiver.await.expect("no panic");
+    assert!(answer.body.contains("the only one"), "{answer:?}");
+    until_orders_have(&cluster, "in_flight", 1).await;
+    until_orders_have(&cluster, "visible", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -293,6 +293,15 @@ fn poll_ends_in_time_and_with_few_entries_although_it_gets_the_same_empty_reply_
 }
 
 #[test]
+fn closed_connection_still_delivers_a_request_that_was_given_up() {
+    let text = simulate(
+        1,
+        &["groups", "bad-link", "--plant", "late-request-executed"],
+    );
+    assert!(text.contains("has removed a later message"), "{text}");
+}
+
+#[test]
 fn version_is_that_of_the_server() {
     let version = concat!("zonemq-sim ", env!("CARGO_PKG_VERSION"), "\n");
     assert_eq!(simulate(0, &["--version"]), version);
@@ -391,7 +400,6 @@ fn injected_bugs_are_detected() {
             "recovered-home-prevails",
             "half-done-looks-done",
             "unheard-partition-skipped",
-            "late-request-executed",
             "lease-ignored",
             "resumed-under-a-new-id",
             "router-mixes-clusters",
@@ -399,7 +407,7 @@ fn injected_bugs_are_detected() {
             "upgrade-overtakes-home",
         ],
     );
-    assert!(text.contains("42 of 42 bugs caught"), "{text}");
+    assert!(text.contains("41 of 41 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
 }
 
