@@ -46,7 +46,7 @@ const TESTED_SEPARATELY: [&str; 6] = [
 
 /// Scenarios with repeating faults, and the second at which their first rounds end. `cargo sim explore` runs all
 /// rounds.
-const FIRST_ROUNDS: [(&str, &str); 24] = [
+const FIRST_ROUNDS: [(&str, &str); 25] = [
     ("addresses-changed", "12"),
     ("all-apart", "16"),
     ("between-queues", "5"),
@@ -58,6 +58,7 @@ const FIRST_ROUNDS: [(&str, &str); 24] = [
     ("leader-in-the-minority", "13"),
     ("leader-restart", "12"),
     ("learner-behind", "17"),
+    ("overload-in-groups", "8"),
     ("lossy", "12"),
     ("lost-response", "11"),
     ("one-busy-queue", "1"),
