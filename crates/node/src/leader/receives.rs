@@ -23,6 +23,8 @@ use crate::body_memory::{Reservation, SMALL_BYTES};
 
 /// The most receivers that one send or publish considers. Others are woken after its commit.
 const MAX_OFFERS: usize = 128;
+/// Nodes and routers pause for longer than this before they repeat a receive at the same leader.
+const REPEATED_AFTER_MILLIS: u64 = 10;
 
 /// Why a receiver waits no longer.
 enum End {
@@ -112,6 +114,8 @@ impl LeaderService {
             queue.clone(),
             self.deadline(queue, *wait_time, poll.waited_millis),
         );
+        let is_repeated = poll.waited_millis >= REPEATED_AFTER_MILLIS;
+        let logged_before = is_repeated.then(|| self.group.status().last_log_index);
         let offer = Arc::new(Offer {
             poll,
             deadline,
@@ -155,8 +159,11 @@ impl LeaderService {
             pace.after_empty_attempt().await;
             waiter.rejoin();
         }
+        // An attempt whose connection broke may be in the log, and take messages when that commits.
+        if let Some(index) = logged_before.filter(|it| self.group.applied_index() < *it) {
+            Box::pin(self.group.until_applied(index)).await;
+        }
         let reply = self.after_deadline(&queue).await?;
-        // An attempt whose connection broke may have been committed meanwhile.
         Ok(if self.has_reply(request.id) {
             LeaderReply::Ready
         } else {
