@@ -226,7 +226,7 @@ const MAY_USE_DIRECT_IO: &[&str] = &[
     "zonemq-tests",
     "zonemq-workload",
 ];
-const REAL_WORLD_FILE: &str = "crates/world/src/real.rs";
+const REAL_WORLD_FILES: [&str; 2] = ["crates/world/src/real.rs", "crates/world/src/real/tcp.rs"];
 
 const MAX_FILE_LINES: usize = 500;
 const GENERIC_NAMES: [&str; 7] = [
@@ -382,7 +382,7 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
             continue;
         }
         for file in files(&known.folder.join("src"), "rs") {
-            if is_test_file(&file) || relative(&file) == REAL_WORLD_FILE {
+            if is_test_file(&file) || REAL_WORLD_FILES.contains(&relative(&file).as_str()) {
                 continue;
             }
             // By convention, unit tests are at the end of a file.
