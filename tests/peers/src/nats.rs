@@ -8,13 +8,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use async_nats::Subject;
 use async_nats::jetstream::consumer::pull;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, StorageType};
 use async_nats::jetstream::{self, Context as JetStream};
 use bytes::Bytes;
 use futures_util::StreamExt;
+use tokio::time::{sleep, timeout};
 
 use crate::bad_day::{Broker, NODES, QUEUE};
 use crate::load::{self, Arrival, Load, Measured, Receiver, Sender};
@@ -23,6 +24,8 @@ use crate::servers::{Server, free_port};
 /// The setting that gives NATS the same durability as the other brokers.
 pub(crate) const SYNC_ALWAYS: &str = "sync_interval: always";
 const FIRST_STREAM: &str = "first";
+const START_ATTEMPTS: u32 = 6;
+const FORMED_WITHIN: Duration = Duration::from_secs(20);
 const READY_WITHIN: Duration = Duration::from_mins(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -36,6 +39,26 @@ pub(crate) struct Nats {
 impl Nats {
     /// Starts it with all its files in a folder.
     pub(crate) async fn start(
+        program: &Path,
+        settings: &str,
+        folder: &Path,
+        connections: usize,
+    ) -> anyhow::Result<Nats> {
+        // Some new clusters of version 2.10 elect a leader, and yet never find "suitable peers" for three replicas.
+        for attempt in 1..=START_ATTEMPTS {
+            let folder = folder.join(attempt.to_string());
+            let nats = Nats::start_servers(program, settings, &folder, connections).await?;
+            if let Ok(created) = timeout(FORMED_WITHIN, nats.new_stream(FIRST_STREAM)).await {
+                created?;
+                nats.connect(0).await?.delete_stream(FIRST_STREAM).await?;
+                return Ok(nats);
+            }
+            eprintln!("the servers of NATS have not formed a cluster");
+        }
+        bail!("NATS creates no stream with {NODES} replicas: name a newer program with --nats")
+    }
+
+    async fn start_servers(
         program: &Path,
         settings: &str,
         folder: &Path,
@@ -59,20 +82,15 @@ impl Nats {
             )?;
             let mut command = Command::new(program);
             command.arg("--config").arg(&file);
-            nodes.push(Server::start(command, &home.join("node.log"))?);
-        }
-        for node in &mut nodes {
+            let mut node = Server::start(command, &home.join("node.log"))?;
             node.prints("Server is ready").await?;
+            nodes.push(node);
         }
-        let nats = Nats {
+        Ok(Nats {
             nodes,
             ports,
             connections,
-        };
-        // The first stream waits until the servers have found each other.
-        nats.new_stream(FIRST_STREAM).await?;
-        nats.connect(0).await?.delete_stream(FIRST_STREAM).await?;
-        Ok(nats)
+        })
     }
 
     /// Runs the load on new streams, at the leader of the last one.
@@ -155,7 +173,7 @@ impl Nats {
                 "NATS has no stream with {NODES} replicas: {:?}",
                 stream.map(|it| it.cached_info().clone())
             );
-            tokio::time::sleep(POLL_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
