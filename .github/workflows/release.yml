@@ -40,12 +40,14 @@ jobs:
           - { runner: ubuntu-24.04-arm }
           - { runner: macos-26 }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install stable --profile minimal
       - if: runner.os == 'Linux'
-        run: scripts/package packages
+        uses: mamba-org/setup-micromamba@v3
+      - if: runner.os == 'Linux'
+        run: scripts/package-pgo packages
       - if: runner.os == 'macOS'
         run: |
           cargo build --release --locked -p zonemq
