@@ -77,7 +77,11 @@ pub(crate) async fn run(
     };
     try_join_all((0..FILLING_SENDERS).map(fill)).await?;
     let filled_mib = memory_at_rest(&broker).await?;
-    let restart_seconds = restart(&mut broker, &body).await?.as_secs_f64();
+    // Each failover has two sends. A repeated one can only add messages.
+    let acknowledged = messages + 2 * u64::from(kills);
+    let restart_seconds = restart(&mut broker, &body, acknowledged)
+        .await?
+        .as_secs_f64();
     Ok(BadDay {
         name,
         pause_seconds,
@@ -90,8 +94,10 @@ pub(crate) async fn run(
 }
 
 async fn failover(broker: &mut impl Broker, body: &Bytes) -> anyhow::Result<Duration> {
-    let leader = retry(RECOVERED_WITHIN, async || broker.leader().await).await?;
+    retry(RECOVERED_WITHIN, async || broker.leader().await).await?;
     until_idle(&broker.pids()).await;
+    // Another node may lead by now.
+    let leader = retry(RECOVERED_WITHIN, async || broker.leader().await).await?;
     let mut sender = broker.sender((leader + 1) % NODES).await?;
     sender.send(body.clone(), 1).await?;
     let began = broker.kill(leader);
@@ -101,8 +107,11 @@ async fn failover(broker: &mut impl Broker, body: &Bytes) -> anyhow::Result<Dura
     Ok(pause)
 }
 
-async fn restart(broker: &mut impl Broker, body: &Bytes) -> anyhow::Result<Duration> {
-    let before = broker.waiting().await?;
+async fn restart(
+    broker: &mut impl Broker,
+    body: &Bytes,
+    messages: u64,
+) -> anyhow::Result<Duration> {
     for node in 0..NODES {
         broker.kill(node);
     }
@@ -110,7 +119,10 @@ async fn restart(broker: &mut impl Broker, body: &Bytes) -> anyhow::Result<Durat
     broker.restart()?;
     let shows_all = async || {
         let waiting = broker.waiting().await?;
-        ensure!(waiting >= before, "{waiting} of {before} messages are left");
+        ensure!(
+            waiting >= messages,
+            "{waiting} of {messages} messages are left"
+        );
         Ok(())
     };
     retry(CONNECT_TIMEOUT, shows_all).await?;

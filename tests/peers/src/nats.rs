@@ -8,14 +8,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use async_nats::Subject;
 use async_nats::jetstream::consumer::pull;
 use async_nats::jetstream::stream::{Config, RetentionPolicy, StorageType};
 use async_nats::jetstream::{self, Context as JetStream};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::bad_day::{Broker, NODES, QUEUE};
 use crate::load::{self, Arrival, Load, Measured, Receiver, Sender};
@@ -45,17 +45,20 @@ impl Nats {
         connections: usize,
     ) -> anyhow::Result<Nats> {
         // Some new clusters of version 2.10 elect a leader, and yet never find "suitable peers" for three replicas.
-        for attempt in 1..=START_ATTEMPTS {
+        let mut attempt = 1;
+        loop {
             let folder = folder.join(attempt.to_string());
             let nats = Nats::start_servers(program, settings, &folder, connections).await?;
-            if let Ok(created) = timeout(FORMED_WITHIN, nats.new_stream(FIRST_STREAM)).await {
-                created?;
-                nats.connect(0).await?.delete_stream(FIRST_STREAM).await?;
-                return Ok(nats);
+            match nats.new_stream(FIRST_STREAM, FORMED_WITHIN).await {
+                Ok(_) => {
+                    nats.connect(0).await?.delete_stream(FIRST_STREAM).await?;
+                    return Ok(nats);
+                }
+                Err(error) if attempt == START_ATTEMPTS => return Err(error),
+                Err(error) => eprintln!("starting NATS again: {error:#}"),
             }
-            eprintln!("the servers of NATS have not formed a cluster");
+            attempt += 1;
         }
-        bail!("NATS creates no stream with {NODES} replicas: name a newer program with --nats")
     }
 
     async fn start_servers(
@@ -97,7 +100,7 @@ impl Nats {
     pub(crate) async fn measure(&self, load: &Load, body: &[u8]) -> anyhow::Result<Measured> {
         let mut leader = 0;
         for queue in 0..load.queues {
-            leader = self.new_stream(&load.queue_of(queue)).await?;
+            leader = self.new_stream(&load.queue_of(queue), READY_WITHIN).await?;
         }
         let mut connections = Vec::new();
         for _ in 0..self.connections.min(load.in_flight) {
@@ -143,9 +146,9 @@ impl Nats {
     }
 
     /// Creates the stream unless it exists, waits for all its replicas, and returns its leader.
-    async fn new_stream(&self, name: &str) -> anyhow::Result<usize> {
+    async fn new_stream(&self, name: &str, within: Duration) -> anyhow::Result<usize> {
         let jetstream = self.connect(0).await?;
-        let deadline = Instant::now() + READY_WITHIN;
+        let deadline = Instant::now() + within;
         loop {
             let config = Config {
                 name: name.to_owned(),
@@ -180,7 +183,7 @@ impl Nats {
 
 impl Broker for Nats {
     async fn leader(&self) -> anyhow::Result<usize> {
-        self.new_stream(QUEUE).await
+        self.new_stream(QUEUE, READY_WITHIN).await
     }
 
     async fn sender(&self, node: usize) -> anyhow::Result<impl Sender + use<>> {
