@@ -21,7 +21,8 @@ use super::requested_actions::{RequestedAction, requested_actions};
 /// Parsed policies that are cached: some more than a busy node needs.
 const MAX_POLICIES: usize = 1_000;
 /// Actions that no policy can allow to other accounts, as in AWS.
-const OWNER_ONLY: [&str; 18] = [
+const OWNER_ONLY: [&str; 19] = [
+    "sns:CreateTopic",
     "sns:GetSubscriptionAttributes",
     "sns:ListTagsForResource",
     "sns:SetSubscriptionAttributes",

@@ -224,6 +224,27 @@ fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
 }
 
 #[test]
+fn no_topic_policy_lets_anonymous_callers_repeat_its_creation() {
+    let policy = r#"{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "sns:*", "Resource": "*"}}"#;
+    // A request without a signature names topics of the default account.
+    let topic = TopicKey {
+        account: Defaults::default().account,
+        ..topic()
+    };
+    let publish = format!("TopicArn={}&Message=m", topic.arn());
+    let create = TopicCommand::Create {
+        topic,
+        attributes: BTreeMap::from([("Policy".to_owned(), policy.to_owned())]),
+        tags: BTreeMap::new(),
+    };
+    let mut state = state(None);
+    apply(&mut state, [Command::Topic(Box::new(create))]);
+    let may = |name, input| may(&state, VerifiedIdentity::Anonymous, name, input, true);
+    assert!(may("Publish", &publish));
+    assert!(!may("CreateTopic", "Name=events"));
+}
+
+#[test]
 fn key_policy_from_an_earlier_release_allows_unsubscribe_if_it_allows_subscribe() {
     let policy = r#"{"Statement": {"Effect": "Allow", "Resource": "*",
         "Action": ["sns:Subscribe", "sqs:CreateQueue"]}}"#;
