@@ -173,6 +173,19 @@ describe("queues", () => {
     await close(page);
   });
 
+  test("a late response about a queue leaves the address of another view alone", async () => {
+    const page = await open("cluster");
+    const held = new Promise((hold) => page.route(/nosuch/, hold));
+    await page.evaluate(() => location.assign("#queue=nosuch"));
+    const request = await held;
+    await page.locator('nav a[href="#topics"]').click();
+    await page.locator("#topics").waitFor();
+    await request.continue();
+    await page.getByText("There is no queue nosuch.").waitFor({ state: "attached" });
+    assert.equal(new URL(page.url()).hash, "#topics");
+    await close(page);
+  });
+
   test("a long queue name does not hide the counts", async () => {
     const name = "payments-of-customers-abroad-that-are-handled-at-night-by-a-batch";
     const QueueUrl = await create(name);

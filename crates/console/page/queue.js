@@ -95,7 +95,7 @@ function showFailure(error) {
   showQueue(null);
   if (hadFocus) byId("view").focus();
   say(byId("no-queue"), gone, "");
-  history.replaceState(null, "", "#queues");
+  if (!byId("queues").hidden) history.replaceState(null, "", "#queues");
 }
 
 const report = new Poll(LOOK_MILLIS, () => get(pathOf(queueAt(address))), showReport, showFailure);
