@@ -99,7 +99,7 @@ pub(crate) enum Command {
     Keys(KeysArgs),
     /// Inject faults into a cluster, and undo them
     Fault(FaultArgs),
-    /// Verify all data that a stopped node has stored, or a backup file
+    /// Verify the log and snapshots of a stopped node, or a backup file
     CheckStore(CheckStoreArgs),
     /// Print the CA certificate of the cluster for TLS clients: `zonemq ca > ca.pem`
     Ca(EndpointArgs),

@@ -24,7 +24,7 @@ use crate::terminal::table;
 
 /// Options of `zonemq check-store`.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Exit codes: 0 if all data is intact, 1 if not")]
+#[command(after_help = "Exit codes: 0 if intact, 1 if damaged, 2 if not checked")]
 pub(crate) struct CheckStoreArgs {
     /// Data folder of a node, or of a local cluster, to check all of its nodes. Or a backup file
     #[arg(value_name = "FOLDER")]
@@ -244,7 +244,7 @@ fn print_verdict(stored: &Stored) -> bool {
         for damage in stored.damage.iter().take(PROBLEMS_SHOWN) {
             print_line!("  repaired  log/{damage}, where nothing is needed any more");
         }
-        print_line!("  intact: all data is as it was written\n");
+        print_line!("  intact: the log and the snapshots are as they were written\n");
         return true;
     }
     let unknown =

@@ -16,7 +16,7 @@ use crate::terminal::{diagnosis, output, table};
 
 #[derive(Args, Debug)]
 pub(crate) struct PeekArgs {
-    /// Name of the queue [default: list all queues]
+    /// Name of the queue [default: list the queues]
     #[arg(value_parser = queue_name)]
     pub(crate) queue: Option<String>,
     #[command(flatten)]

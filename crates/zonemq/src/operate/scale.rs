@@ -21,7 +21,7 @@ pub(crate) struct ScaleArgs {
     /// Number of queue groups, which cannot be changed later [default: 12, which is enough for 18 nodes]
     #[arg(long, value_name = "COUNT", value_parser = queue_groups())]
     queue_groups: Option<u32>,
-    /// Which queues get a partition in every queue group by themselves: `busy` ones once there are six nodes, `all`, or
+    /// Which eligible queues get a partition in every queue group: `busy` ones once there are six nodes, `all`, or
     /// none
     #[arg(long, value_name = "BUSY|ALL|ON-REQUEST", default_value_t = Spreading::Busy)]
     spread_queues: Spreading,
@@ -34,7 +34,7 @@ pub(crate) struct ScaleArgs {
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "The queue stays spread until it is deleted. Its counts and settings then need all queue groups."
+    after_help = "The queue stays spread until it is deleted. Its counts and changes then need all queue groups."
 )]
 pub(crate) struct SpreadArgs {
     /// Name of a standard queue, or of a high-throughput FIFO queue

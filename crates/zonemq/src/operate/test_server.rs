@@ -31,7 +31,7 @@ pub(crate) struct TestArgs {
     local: bool,
     #[command(flatten)]
     setup: SetupArgs,
-    /// Do one thing that AWS is allowed to do, in all queues and topics
+    /// Do one thing that AWS is allowed to do, wherever it applies
     #[arg(long, value_name = "NAME", value_parser = chaos::behaviours())]
     chaos: Option<Behaviour>,
     /// File with the KMS keys that queues and topics may name, as for `zonemq node`

@@ -52,7 +52,7 @@ pub(crate) struct ServiceArgs {
     )]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) queue_groups: Option<u32>,
-    /// Give queues a partition in every queue group by themselves: `busy` ones once there are six nodes, or `all`, to
+    /// Give eligible queues a partition in every queue group: `busy` ones once there are six nodes, or `all`, to
     /// test clients. Only the first start counts; `zonemq scale` changes it [default: on-request]
     #[arg(help_heading = CLUSTER, long, value_name = "BUSY|ALL|ON-REQUEST", requires = "queue_groups", env = "ZONEMQ_SPREAD_QUEUES")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,7 +84,7 @@ pub(crate) struct ServiceArgs {
     #[serde(default)]
     pub(crate) public_url: Option<String>,
     /// Require clients to sign requests with an access key, which `zonemq keys` manages. `advise` accepts all
-    /// requests, and logs those that `on` would reject [default: on for a new cluster that has a cluster key and
+    /// requests, and logs missing or invalid signatures [default: on for a new cluster that has a cluster key and
     /// listens on a network, otherwise off]
     #[arg(help_heading = SECURITY, long, value_name = "OFF|ADVISE|ON", env = "ZONEMQ_AUTH")]
     #[serde(default)]

@@ -13,7 +13,7 @@ use crate::options::{ClusterArgs, DurationArg, queue_name};
 
 const TARGETS: &str = "\
 Targets are `n2`, `leader`, `follower`, `any`, `minority`, `leader-minority`, `majority`, `zone:a`, `leader-zone`, `all`,
-or a list of these. Links are `n1-n2`, 'n1->n3' for one direction, or targets, which stand for all of their links.";
+or a list of these. Links are `n1-n2`, 'n1->n3' for one direction, or targets, meaning their links to the rest.";
 
 /// Arguments of `zonemq fault`.
 #[derive(Debug, Parser)]
@@ -44,30 +44,30 @@ pub(crate) enum Injection {
     },
     /// Disconnect nodes from all other nodes. Their clients still reach them
     Isolate {
-        /// Links such as `n1-n2` or `n1->n3`, or nodes, which stand for all of their links
+        /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         target: Links,
     },
     /// Disconnect links. As with TCP, data that is sent meanwhile arrives when the link works again
     Cut {
-        /// Links such as `n1-n2` or `n1->n3`, or nodes, which stand for all of their links
+        /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,
     },
     /// Slow links down, in each given direction
     #[command(aliases = ["delay", "jitter", "loss", "slow-link"])]
     Slow {
-        /// Links such as `n1-n2` or `n1->n3`, or nodes, which stand for all of their links
+        /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,
         #[command(flatten)]
         slowdown: Slowdown,
     },
     /// Lose all data on links without an error, while connections stay open
     HalfOpen {
-        /// Links such as `n1-n2` or `n1->n3`, or nodes, which stand for all of their links
+        /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,
     },
     /// Close connections and reject new ones, as a firewall does
     Refuse {
-        /// Links such as `n1-n2` or `n1->n3`, or nodes, which stand for all of their links
+        /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,
     },
     /// Make each fsync slower

@@ -69,7 +69,7 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
     let lesson = &Script::read(name)?.lesson;
     if lesson.is_simulated {
         return Err(Failure::Usage(format!(
-            "this lesson needs the simulator, for example because a program cannot cut the power of machines: run \
+            "this lesson needs the simulator, for example for a power cut, `via` or `without`: run \
          `zonemq learn {name} --lecture lecture.html`, and open that file"
         )));
     }

@@ -18,7 +18,7 @@ pub(super) struct GrantArgs {
     #[arg(long, value_enum, value_delimiter = ',', value_name = "WORDS")]
     may: Vec<Grant>,
     /// Queues to which --may applies: names such as 'orders*', separated by commas, or ARNs of other accounts
-    /// [default: all]
+    /// [default: all, without --topic]
     #[arg(
         long = "queue",
         value_delimiter = ',',
@@ -26,7 +26,7 @@ pub(super) struct GrantArgs {
         requires = "may"
     )]
     queues: Vec<String>,
-    /// Topics to which --may applies, in the same form [default: all]
+    /// Topics to which --may applies, in the same form [default: all, without --queue]
     #[arg(
         long = "topic",
         value_delimiter = ',',

@@ -44,7 +44,7 @@ enum KeysCommand {
     /// Import an existing AWS access key, so that its clients keep working without a change. It is read from
     /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or from a profile
     Import(ImportArgs),
-    /// List all access keys with their users and permissions
+    /// List the created access keys with their users and permissions
     List {
         /// Print JSON in a stable format
         #[arg(long)]
