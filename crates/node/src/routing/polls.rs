@@ -11,6 +11,7 @@ use futures_util::stream::FuturesUnordered;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
@@ -101,7 +102,10 @@ impl<'r> Partitions<'r> {
             queue: self.queue.clone(),
         };
         let may_serve = |it: &&Route| {
-            it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it)
+            it.id.0 == 0
+                || it.current_report().is_some()
+                || self.router.groups.reaches(it)
+                || (it.is_new() && !is_injected(Bug::ResumedOvertakesAttempt))
         };
         let replies = self.all().filter(may_serve).map(|route| async move {
             let reply = self.attempt_while_served(route, question).await?;

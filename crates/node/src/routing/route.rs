@@ -87,6 +87,7 @@ pub(crate) struct Route {
     pub(super) detour: watch::Sender<Option<Detour>>,
     /// The spread queues whose partitions there were at their limit of messages in flight a moment ago.
     pub(crate) at_in_flight_limit: watch::Sender<BTreeSet<QueueKey>>,
+    known_since: Instant,
 }
 
 impl Route {
@@ -106,7 +107,13 @@ impl Route {
             start_empty: Notify::new(),
             detour: watch::Sender::default(),
             at_in_flight_limit: watch::Sender::default(),
+            known_since: Instant::now(),
         }
+    }
+
+    /// Whether this node has listened too briefly to conclude anything from the lack of a report.
+    pub(super) fn is_new(&self) -> bool {
+        self.known_since.elapsed() < REPORT_TTL
     }
 
     pub(crate) fn replica(&self) -> Option<Arc<LeaderService>> {
