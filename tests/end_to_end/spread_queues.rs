@@ -73,14 +73,17 @@ async fn a_queue_of_a_running_cluster_is_spread_under_load_and_shown_as_one() {
             .stdout(&["status"])
             .contains("a partition in each queue group: orders.")
     );
-    let (_, metrics) = cluster.get(1, "/metrics").await;
-    let visible = |line: &&str| line.starts_with("zonemq_messages{") && line.contains("visible");
-    let values: Vec<_> = metrics
-        .lines()
-        .filter(visible)
-        .filter_map(|it| it.rsplit(' ').next())
-        .collect();
-    assert_eq!(values, [all.to_string()]);
+    // A node reads the counts of partitions only once a second.
+    let metrics = async || cluster.get(1, "/metrics").await.1;
+    until_seen("the metric", metrics, |it| {
+        let visible =
+            |line: &&str| line.starts_with("zonemq_messages{") && line.contains("visible");
+        let values = it.lines().filter(visible);
+        values
+            .filter_map(|it| it.rsplit(' ').next())
+            .eq([all.to_string()])
+    })
+    .await;
     assert_eq!(
         cluster
             .metric("zonemq_messages_sent_total")
