@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::future::try_join_all;
 use futures_util::stream::FuturesUnordered;
 
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
@@ -21,7 +21,7 @@ use super::partitions::{Partitions, done};
 use super::resumable::Resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
-use super::router::{Router, Unavailable};
+use super::router::{RETRY_PAUSE, Router, Unavailable};
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
@@ -101,13 +101,16 @@ impl<'r> Partitions<'r> {
         let question = &Command::GetQueueUrl {
             queue: self.queue.clone(),
         };
-        let may_serve = |it: &&Route| {
-            it.id.0 == 0
-                || it.current_report().is_some()
-                || self.router.groups.reaches(it)
-                || (it.is_new() && !is_injected(Bug::ResumedOvertakesAttempt))
+        let may_serve = move |it: &Route| {
+            it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it)
         };
-        let replies = self.all().filter(may_serve).map(|route| async move {
+        let replies = self.all().map(|route| async move {
+            while !may_serve(route) {
+                if !route.is_new() || is_injected(Bug::ResumedOvertakesAttempt) {
+                    return Ok(None);
+                }
+                sleep(RETRY_PAUSE).await;
+            }
             let reply = self.attempt_while_served(route, question).await?;
             Ok(done(reply)?
                 .is_ok_and(|it| it.has_messages())
