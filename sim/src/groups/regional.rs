@@ -31,10 +31,13 @@ pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
         Operator::in_three_zones(seed, 1, if seed.is_multiple_of(3) { 0 } else { 3 })?,
         None,
     )?;
+    let mut result = Ok(());
     if seed % 3 == 1 {
         region.operator.spread(QUEUE)?;
+        result = region.restarted_node().context("restarted node");
     }
-    let result = (region.lost_response().context("lost response"))
+    let result = result
+        .and_then(|()| region.lost_response().context("lost response"))
         .and_then(|()| region.lost_reset().context("lost reset"))
         .and_then(|()| region.slow_commit().context("slow commit"))
         .and_then(|()| region.failover().context("failover"));
@@ -149,6 +152,35 @@ impl Region {
         self.set_link(node, Passage::Open, Passage::Open);
         let rest = self.operator.receive_all(QUEUE)?;
         ensure!(rest == ["second"], "the queue has {rest:?}");
+        Ok(())
+    }
+
+    /// The receive moves to a node that has just restarted, and has heard of no partition yet.
+    fn restarted_node(&mut self) -> anyhow::Result<()> {
+        // Only from a snapshot does a node know at once that the queue is spread.
+        self.operator.create_queue("filler", &json!({}))?;
+        for _ in 0..8 {
+            let input = json!({"MessageBody": "f".repeat(100_000)});
+            self.operator.sqs("SendMessage", "filler", input)?;
+        }
+        self.used_node()?;
+        let (next, receiver) = (self.operator.contact, self.wait(20)?);
+        let others = self.operator.cluster.others(next);
+        for other in &others {
+            self.set_link(*other, Passage::Open, Passage::Held);
+        }
+        self.send_directly("taken")?;
+        self.operator
+            .set_links(&[next], LinkRule::passing(Passage::Held));
+        self.operator.restart(&[next], Duration::ZERO)?;
+        self.operator.pass(SECOND)?;
+        self.operator
+            .set_links(&[next], LinkRule::passing(Passage::Open));
+        self.operator.pass(SECOND)?;
+        self.expect(receiver, "taken")?;
+        for other in others {
+            self.set_link(other, Passage::Open, Passage::Open);
+        }
         Ok(())
     }
 
