@@ -175,18 +175,24 @@ def test_recover_asks_again_if_its_plan_has_grown(start):
     assert (command.returncode, "n2 lacks data" in cluster.advice()) == (2, True)
 
 
-def test_an_interrupted_recovery_does_not_say_that_nothing_was_changed(start):
-    cluster = start(3)
+def recover_while_n3_is_killed(cluster, restart):
+    """Kills n3 after the first step. With `restart`, it returns once it has been missed."""
     cluster.destroy([2, 3])
     cluster.start([2, 3], wait=False)
     eventually(lambda: "To continue with the data that is left" in cluster.advice())
+
+    seen = set()
 
     class KillsAfterTheFirstStep(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             body = self.rfile.read(int(self.headers["Content-Length"] or 0))
             status, text = cluster.http(1, self.path, json.loads(body) if body else None)
-            if b'"execute":true' in body:
+            if b'"execute":true' in body and "step" not in seen:
+                seen.add("step")
                 cluster.kill([3])
+            elif status == 409 and restart and "refusal" not in seen:
+                seen.add("refusal")
+                cluster.start([3], wait=False)
             self.send_response(status)
             self.end_headers()
             self.wfile.write(text.encode())
@@ -200,7 +206,17 @@ def test_an_interrupted_recovery_does_not_say_that_nothing_was_changed(start):
             code, _, errors = cluster.outcome("recover", "--yes", endpoint)
         finally:
             proxy.shutdown()
+    return code, errors, seen
+
+
+def test_an_interrupted_recovery_does_not_say_that_nothing_was_changed(start):
+    code, errors, _ = recover_while_n3_is_killed(start(3), restart=False)
     assert (code, "every node must respond" in errors) == (1, True), errors
+
+
+def test_a_recovery_outlasts_a_node_that_is_silent_for_a_moment(start):
+    code, errors, seen = recover_while_n3_is_killed(start(3), restart=True)
+    assert (code, seen) == (0, {"step", "refusal"}), errors
 
 
 def test_a_survivor_without_a_leader_does_not_advise_an_upgrade(start):

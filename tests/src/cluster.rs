@@ -163,8 +163,12 @@ impl TestCluster {
         std::thread::scope(|scope| {
             let up = scope.spawn(|| self.up(&[]));
             let recover = [&["recover", "--data", &data], arguments].concat();
-            while !binary::run(&recover).status.success() {
-                assert!(!up.is_finished(), "nothing was to be decided");
+            loop {
+                let tried = binary::run(&recover);
+                if tried.status.success() {
+                    break;
+                }
+                assert!(!up.is_finished(), "ready without a recovery: {tried:?}");
                 std::thread::sleep(Duration::from_millis(50));
             }
         });

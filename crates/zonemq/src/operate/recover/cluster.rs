@@ -7,8 +7,8 @@ use ::http::{Method, StatusCode};
 use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::diagnosis::{
-    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized,
-    group_name,
+    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRefused, RecoveryRequest,
+    capitalized, group_name,
 };
 use zonemq_admin::prediction::names;
 
@@ -28,6 +28,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMEOUT: Duration = Duration::from_mins(2);
 /// After this time, nodes no longer name a leader that has died.
 const UNKNOWN_FOR: Duration = Duration::from_secs(5);
+/// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
+const SILENT_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(300);
 /// A step that fails so often in a row is reported, since it may need the operator.
 const LASTING_FAILURE: u32 = 10;
@@ -115,6 +117,24 @@ impl Coordinator<'_> {
         }
     }
 
+    /// The same after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
+    async fn ask_again(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
+        let until = Instant::now() + SILENT_FOR;
+        // A node that was declared destroyed and has responded even once must not be removed.
+        let is_final = |why: &str| {
+            let mut refusals = (request.destroyed.iter()).map(|it| RecoveryRefused::Responds(*it));
+            refusals.any(|it| why.contains(&it.to_string()))
+        };
+        loop {
+            match self.ask(request).await {
+                Err(Failure::Usage(why)) if !is_final(&why) && Instant::now() < until => {
+                    sleep(PAUSE).await
+                }
+                result => return result,
+            }
+        }
+    }
+
     /// The plan, once the nodes have noticed what has happened.
     async fn first_plan(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
         let until = Instant::now() + UNKNOWN_FOR;
@@ -159,7 +179,7 @@ impl Coordinator<'_> {
         let (mut failures, mut attempts) = (Vec::new(), 0);
         loop {
             // The plan can change while the operator reads it, and after each step.
-            let plan = self.ask(&request).await?;
+            let plan = self.ask_again(&request).await?;
             if plan.is_done() {
                 return Ok((plan.diagnosis, removed));
             }
@@ -187,7 +207,7 @@ impl Coordinator<'_> {
                 ..request.clone()
             };
             *has_begun = true;
-            failures = self.ask(&step).await?.failures;
+            failures = self.ask_again(&step).await?.failures;
             attempts = if failures.is_empty() { 0 } else { attempts + 1 };
             if attempts == LASTING_FAILURE {
                 print_line!("Still trying: {}.", failures.join("; "));
