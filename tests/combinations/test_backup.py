@@ -239,7 +239,8 @@ def test_one_command_restores_the_backup_of_a_large_cluster_locally(start):
     with cluster.begin_command(*words, "--regional-port=0") as up:
         try:
             assert up.stdout.readline()
-            assert "\nAvailable.\n" in cluster.run("status")
+            # A node is ready once it reaches one queue group.
+            eventually(lambda: "\nAvailable.\n" in cluster.run("status", check=False))
             assert "orders" in cluster.run("peek")
             assert len(json.loads(cluster.run("peek", "orders", "--json"))["messages"]) == 10
         finally:
