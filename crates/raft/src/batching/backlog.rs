@@ -62,7 +62,7 @@ pub(crate) struct Backlog {
     queued: BTreeMap<(u64, u64), Queued>,
     /// The finish time of the last request of each flow that has one.
     flows: BTreeMap<Flow, u64>,
-    /// The finish time of the last request that has left.
+    /// The latest finish time of a request that has left, or may no longer be passed.
     virtual_time: u64,
     arrivals: u64,
     size: Size,
@@ -114,7 +114,7 @@ impl Backlog {
             _ => request.size.work() as u64,
         };
         let previous = self.flows.get(&flow).copied();
-        let finish = previous.unwrap_or(self.virtual_time) + cost;
+        let finish = previous.unwrap_or(0).max(self.virtual_time) + cost;
         let may_be_refused = matches!(flow, Flow::Queue(_) | Flow::Topic(_)) && !was_executed;
         if may_be_refused && !self.is_in_time(finish, previous.is_none()) {
             return refuse(request);
@@ -134,7 +134,7 @@ impl Backlog {
     /// Takes the request whose turn it is.
     pub(crate) fn pop(&mut self) -> Option<WaitingRequest> {
         let ((finish, _), queued) = self.queued.pop_first()?;
-        self.virtual_time = finish;
+        self.virtual_time = self.virtual_time.max(finish);
         self.size -= queued.request.size;
         if self.flows.get(&queued.flow) == Some(&finish) {
             self.flows.remove(&queued.flow);
@@ -194,6 +194,14 @@ impl Backlog {
         all <= allowed || ahead() <= allowed
     }
 
+    /// Whether a send that has waited so long has at most a tenth of the timeout left. Unless it is refused, only that much
+    /// work is ahead of it. But new requests could pass it for ever.
+    fn is_due(&self, waited: Duration) -> bool {
+        let tenth = self.request_timeout / 10;
+        self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1)
+            && self.throughput.work_in(tenth).is_some()
+    }
+
     /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement.
     fn review(&mut self, now: Instant) {
         (self.reviewed, self.size) = (now, Size::default());
@@ -203,6 +211,9 @@ impl Backlog {
             if queued.may_be_refused && self.size.work() > allowed {
                 refuse(queued.request);
             } else if !queued.request.is_abandoned() {
+                if queued.may_be_refused && self.is_due(now - queued.since) {
+                    self.virtual_time = self.virtual_time.max(place.0);
+                }
                 self.size += queued.request.size;
                 self.flows.insert(queued.flow.clone(), place.0);
                 self.queued.insert(place, queued);
@@ -297,6 +308,19 @@ mod tests {
         assert_eq!(refused(&mut others) + refused(&mut [reply]), 0);
         let first = [(); 3].map(|()| backlog.pop().unwrap().request.id.sequence);
         assert_eq!(first, [203, 201, 0], "they pass the crowd");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn send_that_has_waited_for_five_seconds_is_no_longer_passed() {
+        let mut backlog = backlog();
+        let _send = crowd(&mut backlog, 1);
+        let mut served = Vec::new();
+        for id in [201, 202] {
+            measure(&mut backlog, 10).await;
+            let _delete = push(&mut backlog, delete(id));
+            served.push(backlog.pop().unwrap().request.id.sequence);
+        }
+        assert_eq!(served, [201, 0]);
     }
 
     #[tokio::test(start_paused = true)]
