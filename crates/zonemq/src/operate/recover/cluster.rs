@@ -120,7 +120,7 @@ impl Coordinator<'_> {
     /// The same after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
     async fn ask_again(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
         let until = Instant::now() + SILENT_FOR;
-        // A node that was declared destroyed and has responded even once must not be removed.
+        // A node that was declared destroyed and responds must not be removed if it falls silent again.
         let is_final = |why: &str| {
             let mut refusals = (request.destroyed.iter()).map(|it| RecoveryRefused::Responds(*it));
             refusals.any(|it| why.contains(&it.to_string()))
@@ -181,6 +181,10 @@ impl Coordinator<'_> {
             // The plan can change while the operator reads it, and after each step.
             let plan = self.ask_again(&request).await?;
             if plan.is_done() {
+                if !plan.without_data.is_empty() {
+                    // These are still members, and their folders may hold the last copies of a group.
+                    removed.retain(|node| !plan.diagnosis.silent.contains(node));
+                }
                 return Ok((plan.diagnosis, removed));
             }
             if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
