@@ -1,12 +1,22 @@
 """A recovery loses only what the destroyed nodes had."""
 
 import json
+import shutil
 import threading
 
 import pytest
 
 from nodes import FAR, JOINED, eventually
-from queues import HIGH_THROUGHPUT, Sources, answer, bodies, fifo_queue, fifo_topic, owned_by
+from queues import (
+    HIGH_THROUGHPUT,
+    Sources,
+    answer,
+    bodies,
+    fifo_queue,
+    fifo_topic,
+    name_in,
+    owned_by,
+)
 
 DAY = 24 * 3600
 ABANDON = ("recover", "--destroyed=n4,n5,n6", "--abandon-group=2,4", "--yes")
@@ -110,3 +120,34 @@ def test_a_recovered_home_keeps_the_settings_and_messages_of_other_partitions(st
         print("answers during the recovery:", answers)
     assert answers <= {"200", "5xx"}
     assert len(queue.drain(at_least=20)) == 20
+
+
+def test_a_recovery_keeps_the_folders_of_nodes_that_it_has_not_removed(machines):
+    cluster, data = machines(6), "--data=local"
+    folder, queue = cluster.folder / "local", name_in(cluster, FAR, "orders")
+    words = ["up", "--nodes-per-zone=2", "--queue-groups=4", "--port=0", "--regional-port=0"]
+
+    def printed(*words):
+        return cluster.run(*words, data, check=False)
+
+    with cluster.begin_command(*words, "--json", data) as up:
+        try:
+            assert up.stdout.readline()
+            eventually(lambda: printed("status").count("available: as placed"), 4)
+            cluster.run("send", queue, "last copy", "--create", data)
+            cluster.run("fault", "kill", "n4,n5", data)
+            eventually(lambda: "zonemq recover" in printed("status"))
+            recover = ["recover", "--destroyed=n4,n5", data]
+            with cluster.begin_command(*recover, prefix=["timeout", "120"]) as command:
+                assert any("for good: n4, n5" in line for line in command.stdout)
+                cluster.run("fault", "kill", "n6", data)
+                shutil.rmtree(folder / "n6")
+                cluster.run("fault", "restart", "n6", data)
+                # It asks again, since the cluster's own group has now lost its majority too.
+                _, errors = command.communicate("yes\nyes\n")
+            assert "not all groups serve requests" in errors
+            assert [(folder / it).exists() for it in ("n4", "n5")] == [True, True]
+            cluster.run("fault", "restart", "n4,n5", data)
+            eventually(lambda: "last copy" in printed("peek", queue))
+        finally:
+            up.terminate()
