@@ -79,7 +79,7 @@ pub(crate) struct Run {
 
 enum Cluster {
     Zonemq(Zonemq),
-    RabbitMq(RabbitMq),
+    RabbitMq(Box<RabbitMq>),
     Nats(Nats),
 }
 
@@ -116,7 +116,7 @@ impl Brokers {
         let connections = scale.rabbitmq_connections;
         let rabbitmq = RabbitMq::start(tools, &folder.join("rabbitmq"), connections).await?;
         brokers.add(
-            Cluster::RabbitMq(rabbitmq),
+            Cluster::RabbitMq(Box::new(rabbitmq)),
             format!("RabbitMQ {}, quorum queue", rabbitmq::version(tools)?),
             Durability::OnDisk,
             format!("connections with a channel each, shared by all clients: {connections}"),
@@ -188,7 +188,7 @@ impl Brokers {
             let body = body.clone();
             days.push(match cluster {
                 Cluster::Zonemq(it) => bad_day::run(name, it, body, kills, messages).await?,
-                Cluster::RabbitMq(it) => bad_day::run(name, it, body, kills, messages).await?,
+                Cluster::RabbitMq(it) => bad_day::run(name, *it, body, kills, messages).await?,
                 Cluster::Nats(it) => bad_day::run(name, it, body, kills, messages).await?,
             });
         }

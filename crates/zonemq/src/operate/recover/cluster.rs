@@ -128,7 +128,7 @@ impl Coordinator<'_> {
         loop {
             match self.ask(request).await {
                 Err(Failure::Usage(why)) if !is_final(&why) && Instant::now() < until => {
-                    sleep(PAUSE).await
+                    sleep(PAUSE).await;
                 }
                 result => return result,
             }
