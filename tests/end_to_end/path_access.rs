@@ -135,6 +135,24 @@ async fn admin_request_with_proxy_headers_is_not_trusted_as_local() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn page_of_another_site_cannot_change_anything_through_admin_paths() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let node = cluster.api(1);
+    let ask = async |path: &str, page: &str| {
+        let asked = web::client().post(format!("http://{node}{path}"));
+        asked.header(ORIGIN, page).send().await.expect("an answer")
+    };
+    for path in ["/admin/webhooks/resume", "/admin/backup"] {
+        let refused = ask(path, "https://shop.example.com").await;
+        assert_eq!(refused.status(), 403, "{path}");
+        let sentence = refused.text().await.expect("a sentence");
+        assert!(sentence.contains("--host-name"), "{sentence}");
+        let own = ask(path, &format!("http://{node}")).await;
+        assert!(own.status().is_success(), "{path}: {}", own.status());
+    }
+}
+
 /// A node that is killed when this is dropped.
 struct Node(Child);
 

@@ -204,6 +204,13 @@ async fn check_operator_or_local(
     {
         return Ok(request);
     }
+    // A browser sends the forms of any site from this machine or network. Other sites cannot read a response.
+    if !method.is_safe()
+        && let Err(error) = node.origin_check.check(uri, headers)
+    {
+        let signed = check_signed(node, request).await;
+        return signed.map_err(|_| error.to_string());
+    }
     let ip = caller.ip().to_canonical();
     if node.origin_check.allows_operator(ip, uri, headers) && check_direct(headers).is_ok() {
         return Ok(request);
