@@ -202,6 +202,10 @@ mod tests {
                 format!("workload.lanes = [{}]", "'fifo',".repeat(201)),
                 "at most 200 lanes",
             ),
+            (
+                "store.segment_bytes = 4096".to_owned(),
+                "expected 4288 to 4294967296, and not 4096",
+            ),
         ] {
             let message = refused(&text);
             assert!(message.contains(problem), "{message}");

@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer};
 use crate::jobs::{Arrivals, JobQueue, Jobs, Workers};
 use crate::kind::{Amount, Kind};
 use crate::links::Links;
-use crate::settings::{DiskSettings, Network, RaftSettings};
+use crate::settings::{DiskSettings, Network, RaftSettings, within};
 use crate::workload::Load;
 
 /// A cluster, its clients, and the faults that happen to it.
@@ -175,6 +175,7 @@ impl Default for Size {
 #[serde(default, deny_unknown_fields)]
 pub struct Store {
     /// Size of a log file.
+    #[serde(deserialize_with = "segment_bytes")]
     pub segment_bytes: u64,
     /// Amount of log between two snapshots.
     pub snapshot_log_bytes: u64,
@@ -184,6 +185,11 @@ pub struct Store {
     pub memory_bytes: u64,
     /// Another one for n1.
     pub first_node_memory_bytes: Option<u64>,
+}
+
+/// A log file must hold its header and its first record, and a simulated disk keeps it in memory.
+fn segment_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+    within(from, 4288..=1 << 32)
 }
 
 impl Default for Store {

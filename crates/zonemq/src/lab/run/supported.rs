@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn store_settings_and_large_clusters_need_the_simulator() {
-        assert!(checked("[store]\nsegment_bytes = 4096").is_err());
+        assert!(checked("[store]\nsegment_bytes = 8192").is_err());
         assert!(checked("[cluster]\nzones = 3\nnodes_per_zone = 4").is_err());
         assert!(checked("[workload]\nsenders = 1000").is_err());
         assert_eq!(checked("[cluster]\nzones = 3\nnodes_per_zone = 3"), Ok(()));
