@@ -17,7 +17,7 @@ const DIFFERENCES: &[Difference] = &[
         server.ok("ListTopics", &[]);
     }),
     (
-        "policies are stored, but only apply to requests with verified signatures",
+        "policies are stored, but only apply if signatures are required",
         |server| {
             let policy =
                 r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":"sns:Publish"}}"#;

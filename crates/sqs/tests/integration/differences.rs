@@ -19,7 +19,7 @@ const DIFFERENCES: &[Difference] = &[
         assert!(server.send("ListQueues", &unsigned).is_ok());
     }),
     (
-        "policies are stored, but only apply to requests with verified signatures",
+        "policies are stored, but only apply if signatures are required",
         |server| {
             let policy = json!({"Statement": {"Effect": "Deny", "Principal": "*", "Action": "*"}});
             let queue = server.queue("q", &json!({"Policy": policy.to_string()}));

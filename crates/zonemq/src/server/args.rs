@@ -82,7 +82,7 @@ pub(crate) struct NodeArgs {
     #[arg(help_heading = CLUSTER, long, value_name = "API/PEER", env = "ZONEMQ_ADVERTISE")]
     pub(crate) advertise: Option<Advertised>,
     /// Address on which to listen for clients, for example `0.0.0.0:9324` [default: this node's address in the member
-    /// list, or all addresses if that is a host name]
+    /// list, or all addresses for host names except localhost]
     #[arg(help_heading = NETWORK, long, value_name = "ADDRESS", env = "ZONEMQ_LISTEN")]
     pub(crate) listen: Option<SocketAddr>,
     /// Address on which to listen for other nodes [default: as for --listen]
@@ -139,8 +139,8 @@ pub(crate) struct NodeArgs {
         env = "ZONEMQ_METRICS_FROM"
     )]
     pub(crate) metrics_from: Vec<Subnet>,
-    /// Report each empty queue in /metrics even if there are more than about 1,000 queues. Queues that hold messages are
-    /// always reported
+    /// Report each empty queue in /metrics even if there are more than about 1,000 queues. Up to 20,000 nonempty
+    /// queues are always reported
     #[arg(help_heading = NETWORK, long, env = "ZONEMQ_METRICS_ALL_QUEUES")]
     pub(crate) metrics_all_queues: bool,
     /// Create a new cluster if no node has data. Set this on one node only. It has no effect once the cluster exists,
