@@ -153,6 +153,26 @@ async fn page_of_another_site_cannot_change_anything_through_admin_paths() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn image_on_a_web_page_cannot_change_a_queue() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let node = cluster.api(1);
+    let ask = async |action: &str, headers: &[(&str, &str)]| {
+        let asked = web::client().get(format!("http://{node}/?QueueName=orders&Action={action}"));
+        let asked = headers
+            .iter()
+            .fold(asked, |asked, it| asked.header(it.0, it.1));
+        asked.send().await.expect("an answer").status()
+    };
+    let [agent, language] = [("user-agent", "Mozilla/5.0"), ("accept-language", "en")];
+    assert_eq!(ask("CreateQueue", &[agent, language]).await, 403);
+    assert_eq!(ask("GetQueueUrl", &[agent, language]).await, 400);
+    let typed = [agent, language, ("sec-fetch-site", "none")];
+    for headers in [&typed[..], &[agent], &[language]] {
+        assert_eq!(ask("CreateQueue", headers).await, 200, "{headers:?}");
+    }
+}
+
 /// A node that is killed when this is dropped.
 struct Node(Child);
 

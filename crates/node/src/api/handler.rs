@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use axum::http::header::ORIGIN;
-use axum::http::{Request, Response, StatusCode};
+use axum::http::{Method, Request, Response, StatusCode};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use zonemq_queue::cluster::requester::Requester;
@@ -22,6 +22,7 @@ use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::body_memory::Reservation;
 use crate::http::cors::{allow_origin, preflight};
+use crate::http::origin_check::check_page_is_named;
 use crate::http::request_body::discard;
 use crate::policies::condition_keys::with_headers;
 
@@ -140,6 +141,7 @@ async fn read(
         return Err(Rejection::Unserved(Box::new(Unserved(request))));
     }
     let (call, identity) = decoded.map_err(Rejection::Failed)?;
+    check_link(node, &request, &call).map_err(Rejection::Failed)?;
     if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call) {
         chaos.decoded(call, &request);
     }
@@ -190,6 +192,22 @@ fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Opt
     let why = error.map_err(|error| error.to_string());
     why.and_then(|()| check_tls_requirement().map_err(|listened| listened.to_string()))
         .err()
+}
+
+/// Rejects a change that a link or an image on any web page could have asked for.
+fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Result<(), Failure> {
+    if request.method() == Method::POST || node.authenticator.requires_signatures() {
+        return Ok(());
+    }
+    // A page cannot read the response, and the links of SNS contain a secret.
+    let harmless = ["Get", "List", "ConfirmSubscription", "Unsubscribe"];
+    if harmless.iter().any(|it| call.operation().starts_with(it)) {
+        return Ok(());
+    }
+    check_page_is_named(request.headers()).map_err(|error| {
+        let (denial, why) = (Denial::Access, error.to_string());
+        Failure::denied(request, Denied { denial, why })
+    })
 }
 
 /// Executes a request once the queues of the node's file exist.

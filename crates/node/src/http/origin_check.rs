@@ -6,7 +6,7 @@
 
 use std::net::IpAddr;
 
-use axum::http::header::{HOST, ORIGIN};
+use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, USER_AGENT};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, Uri};
 
@@ -53,6 +53,11 @@ pub(crate) enum OriginError {
          and the host of the page, or open the page at http://localhost"
     )]
     Page,
+    #[error(
+        "this request of a browser may come from a link or an image on another site. Use POST, call the node at \
+         http://localhost, or use another client, such as curl"
+    )]
+    UnknownPage,
 }
 
 impl OriginCheck {
@@ -138,6 +143,18 @@ impl OriginCheck {
             .iter()
             .any(|own| own.eq_ignore_ascii_case(name))
     }
+}
+
+/// Rejects a browser's request that does not say which page has caused it. That is a link or an image, with plain HTTP
+/// and a host other than localhost. Other clients that call themselves Mozilla, such as PowerShell, name no language.
+pub(crate) fn check_page_is_named(headers: &HeaderMap) -> Result<(), OriginError> {
+    let agent = headers.get(USER_AGENT);
+    let is_browser = agent.is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"))
+        && headers.contains_key(ACCEPT_LANGUAGE);
+    if is_browser && !headers.contains_key(ORIGIN) && !headers.contains_key(SEC_FETCH_SITE) {
+        return Err(OriginError::UnknownPage);
+    }
+    Ok(())
 }
 
 /// The host of `host:port`, without the brackets of an IPv6 address.
