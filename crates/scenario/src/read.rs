@@ -204,7 +204,7 @@ mod tests {
             ),
             (
                 "store.segment_bytes = 4096".to_owned(),
-                "expected 4288 to 4294967296, and not 4096",
+                "expected 4288 to 4294967295, and not 4096",
             ),
         ] {
             let message = refused(&text);

@@ -187,9 +187,9 @@ pub struct Store {
     pub first_node_memory_bytes: Option<u64>,
 }
 
-/// A log file must hold its header and its first record, and a simulated disk keeps it in memory.
+/// A log file must hold its header and its first record, and its offsets have 32 bits.
 fn segment_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-    within(from, 4288..=1 << 32)
+    within(from, 4288..=u32::MAX.into())
 }
 
 impl Default for Store {
