@@ -62,6 +62,25 @@ struct Membership {
     is_certain: bool,
 }
 
+impl Membership {
+    /// Takes the view of a leader, and returns whether it changes what was committed.
+    fn observe(&mut self, now: Membership, committed_index: u64) -> bool {
+        let before = *self;
+        if now.since.0 < before.since.0 {
+            // A deposed leader can still apply a decision, which its successor has carried out already.
+            return false;
+        }
+        if before.is_member != now.is_member
+            || (!before.is_certain && before.since.0 != now.since.0)
+        {
+            *self = now;
+        } else if before.since.1 <= committed_index {
+            self.is_certain = true;
+        }
+        before.is_certain && before.is_member != now.is_member
+    }
+}
+
 impl Invariants {
     /// Compares the positions of nodes with earlier ones. Data on disks of `destroyed` hosts may be lost.
     pub(crate) fn check(&mut self, cluster: &Cluster, destroyed: &BTreeSet<HostIndex>) {
@@ -278,13 +297,7 @@ impl Invariants {
                 is_certain: false,
             };
             let known = self.memberships.entry(node).or_insert(now);
-            let before = *known;
-            if before.is_member != is_member || (!before.is_certain && before.since.0 != since.0) {
-                *known = now;
-            } else if before.since.1 <= status.committed_index {
-                known.is_certain = true;
-            }
-            if before.is_certain && before.is_member != is_member {
+            if known.observe(now, status.committed_index) {
                 let is_decided = group.read(|state| state.members().nodes().contains_key(&node));
                 if is_decided != is_member {
                     let became = if is_member { "is back" } else { "is gone" };
@@ -415,4 +428,22 @@ fn names(cluster: &Cluster, first: HostIndex, second: HostIndex) -> (&str, Strin
         ""
     };
     (one, format!("{other}{suffix}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn view_of_a_deposed_leader_is_no_change_of_members() {
+        let view = |is_member, term| Membership {
+            is_member,
+            since: (term, 10),
+            is_certain: false,
+        };
+        let mut known = view(true, 2);
+        assert!(!known.observe(view(true, 2), 10));
+        assert!(!known.observe(view(false, 1), 10));
+        assert!(known.observe(view(false, 2), 10));
+    }
 }
