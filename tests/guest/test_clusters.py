@@ -151,23 +151,29 @@ class TestCompose:
     def test_removed_nodes_exit_each_time_docker_restarts_them(self, compose, queue):
         guest, removed = compose.guest, compose.containers(2, 3)
 
-        def wait_for_exits():
-            assert guest(f"timeout 300 docker wait {removed}").split() == ["2", "2"]
+        def start_and_wait_for_exits():
+            since = guest("date +%s.%N").strip()
+            guest(f"docker start {removed}")
             for container in removed.split():
+                # `docker wait` can report 0 for a container that Docker has just started again.
+                events = (
+                    f"docker events --since {since} --until $(date +%s)"
+                    f" --filter container={container} --filter event=start --filter event=die"
+                    """ --format '{{.Action}}{{index .Actor.Attributes "exitCode"}}'"""
+                )
+                seen = guest.until(events, lambda it: it.partition("start")[2].count("die") >= 2)
+                assert seen[seen.index("start") :].split()[:4] == ["start", "die2", "start", "die2"]
                 assert "was removed" in guest(f"docker logs --tail 20 {container}")
-                restarts = f"docker inspect --format '{{{{.RestartCount}}}}' {container}"
-                guest.until(restarts, lambda count: int(count) > 0)
 
         guest(f"docker kill {removed}")
         compose.wait_for_report(compose.status_inside(1), "without a majority")
         recover = "zonemq recover --yes --destroyed n2,n3 --endpoint http://127.0.0.1:9324"
         guest(compose.inside(1, recover))
-        guest(f"docker start {removed}")
-        wait_for_exits()
+        start_and_wait_for_exits()
         queue.assert_has_all_messages(PORTS[1])
         # They have a majority of the old members, and no node is left to stop them.
-        guest(f"docker stop {removed} {compose.containers(1)}; docker start {removed}")
-        wait_for_exits()
+        guest(f"docker stop {removed} {compose.containers(1)}")
+        start_and_wait_for_exits()
 
 
 class Pods(Cluster):
