@@ -100,9 +100,9 @@ def namespace(cluster):
     return Namespace(cluster)
 
 
-def printed(verb):
+def printed(verb, page="kubernetes.md"):
     """The arguments of the manual's command of kubectl with this verb."""
-    manual = (PACKAGING.parent / "docs/kubernetes.md").read_text()
+    manual = (PACKAGING.parent / "docs" / page).read_text()
     return shlex.split(re.search(rf"kubectl ({verb} [^`\n]*)", manual)[1])
 
 
@@ -194,7 +194,7 @@ def test_an_existing_statefulset_accepts_the_manifest_and_keeps_its_pods(namespa
 
 def test_server_side_apply_accepts_the_manifest_after_the_patch_of_the_manual(namespace):
     namespace.start(earlier_manifest(), "--server-side", not_ready=["zonemq-1"])
-    namespace.kubectl(*printed("patch"))
+    namespace.kubectl(*printed("patch", "upgrade.md"))
     for _ in range(2):
         namespace.apply(MANIFEST, "--server-side")
     namespace.wait_for_controller()
