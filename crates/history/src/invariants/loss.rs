@@ -57,7 +57,10 @@ fn all_drained_at(messages: &Messages<'_>, send: &Send<'_>) -> Option<u64> {
 fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -> bool {
     let settings = messages.settings(send.queue);
     let may_expire = settings.retention_millis.is_some();
-    let is_purged = |queue: &str| messages.may_be_purged(queue, send.call.invoked_at, u64::MAX);
+    let is_purged = |queue: &str| {
+        let since = purgeable_since(messages, message, send, queue);
+        messages.may_be_purged(queue, since, u64::MAX)
+    };
     // It is a duplicate of another message, which is checked instead.
     let is_duplicate = message.deliveries.is_empty()
         && messages.settings(send.queue).fifo
@@ -66,6 +69,28 @@ fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -
         || is_duplicate
         || messages.may_be_deleted_before(message, u64::MAX)
         || (messages.reachable_from(send.queue).iter()).any(|queue| is_purged(queue))
+}
+
+/// The time from which a purge of the queue `purged` can remove the message that `send` acknowledges.
+///
+/// A retry may be acknowledged as the duplicate of an earlier attempt, whose message is already purged. A queue forgets
+/// its deduplication ids when it is purged, but its topic and the source of its dead letters keep theirs.
+fn purgeable_since(
+    messages: &Messages<'_>,
+    message: &Message<'_>,
+    send: &Send<'_>,
+    purged: &str,
+) -> u64 {
+    let settings = messages.settings(send.queue);
+    let id = &send.message.deduplication_id;
+    let by_topic = send.message.published || settings.subscribed;
+    let by_source = settings.fifo && purged != send.queue;
+    if id.is_none() || !(by_topic || by_source) {
+        return send.call.invoked_at;
+    }
+    let mut attempts = message.sends.iter();
+    let first = attempts.find(|it| !it.is_refused && it.message.deduplication_id == *id);
+    first.unwrap_or(send).call.invoked_at
 }
 
 /// Whether a different body was sent with the same deduplication id.
