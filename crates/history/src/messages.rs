@@ -1,7 +1,7 @@
 //! The history of each message: how it was sent, delivered and deleted. Messages are identified by their bodies,
 //! because their ids can change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::{Accepted, Delivery, NewMessage, Operation, Outcome, Settings};
 use crate::history::{Call, End, History};
@@ -19,6 +19,8 @@ pub(crate) struct Messages<'h> {
     pub(crate) lost_receives: Vec<OfQueue<'h>>,
     /// Changes of the visibility timeout by receipt handle.
     pub(crate) changes: BTreeMap<&'h str, Vec<&'h Call>>,
+    /// The queues in which the field `published` tells publishes from direct sends.
+    with_marked_publishes: BTreeSet<&'h str>,
 }
 
 /// A message.
@@ -88,6 +90,7 @@ impl<'h> Messages<'h> {
             advances: Vec::new(),
             lost_receives: Vec::new(),
             changes: BTreeMap::new(),
+            with_marked_publishes: BTreeSet::new(),
         };
         for call in history.calls() {
             messages.add(call);
@@ -169,6 +172,9 @@ impl<'h> Messages<'h> {
                 End::Ok(_) | End::Unknown => (None, false),
                 End::Failed(_) => (None, true),
             };
+            if message.published {
+                self.with_marked_publishes.insert(queue);
+            }
             let attempt = Send {
                 call,
                 queue,
@@ -199,6 +205,15 @@ impl<'h> Messages<'h> {
             }
             End::Ok(_) | End::Failed(_) => {}
             End::Unknown => self.lost_receives.push(of_queue),
+        }
+    }
+
+    /// Whether a send stands for a publish. All sends to a subscribed queue do, unless some are marked.
+    pub(crate) fn is_published(&self, send: &Send<'_>) -> bool {
+        if self.with_marked_publishes.contains(send.queue) {
+            send.message.published
+        } else {
+            self.settings(send.queue).subscribed
         }
     }
 

@@ -63,7 +63,7 @@ fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -
     };
     // It is a duplicate of another message, which is checked instead.
     let is_duplicate = message.deliveries.is_empty()
-        && messages.settings(send.queue).fifo
+        && (settings.fifo || messages.is_published(send))
         && is_delivered_under_another_body(messages, send);
     may_expire
         || is_duplicate
@@ -81,16 +81,17 @@ fn purgeable_since(
     send: &Send<'_>,
     purged: &str,
 ) -> u64 {
-    let settings = messages.settings(send.queue);
-    let id = &send.message.deduplication_id;
-    let by_topic = send.message.published || settings.subscribed;
-    let by_source = settings.fifo && purged != send.queue;
-    if id.is_none() || !(by_topic || by_source) {
-        return send.call.invoked_at;
+    let (id, retried_at) = (&send.message.deduplication_id, send.call.invoked_at);
+    let by_source = messages.settings(send.queue).fifo && purged != send.queue;
+    if id.is_none() || !(by_source || messages.is_published(send)) {
+        return retried_at;
     }
     let mut attempts = message.sends.iter();
     let first = attempts.find(|it| !it.is_refused && it.message.deduplication_id == *id);
-    first.unwrap_or(send).call.invoked_at
+    // A delivery shows that the message has survived the purges before it.
+    let deliveries = message.deliveries.iter().map(|it| it.call.invoked_at);
+    let seen_at = deliveries.fold(first.unwrap_or(send).call.invoked_at, u64::max);
+    seen_at.min(retried_at)
 }
 
 /// Whether a different body was sent with the same deduplication id.

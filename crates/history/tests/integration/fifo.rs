@@ -1,7 +1,7 @@
 //! Histories that break or keep the guarantees of FIFO queues: order, fairness, sequence numbers, deduplication.
 
 use zonemq_history::Invariant;
-use zonemq_history::event::{DeadLetters, Settings};
+use zonemq_history::event::Settings;
 
 use crate::builder::{HistoryBuilder, fifo, message, passes, violated};
 
@@ -218,43 +218,5 @@ fn retry_with_the_same_deduplication_id_must_not_create_a_second_message() {
             expected,
             "{delivered:?} after {pause_millis} ms"
         );
-    }
-}
-
-/// A message is acknowledged after a purge, and never delivered. Before the purge, it may have been tried once.
-fn missing_after_purge(of: &str, published: bool, was_tried: bool) -> Vec<Invariant> {
-    let mut builder = HistoryBuilder::with("dead", fifo());
-    let mut settings = fifo();
-    settings.dead_letters = Some(DeadLetters {
-        queue: "dead".to_owned(),
-        max_receives: 1,
-    });
-    builder.create("q", settings);
-    let mut sent = message("m");
-    sent.group = Some("g".to_owned());
-    sent.deduplication_id = Some("d".to_owned());
-    sent.published = published;
-    if was_tried {
-        builder.try_to_send_message("q", sent.clone());
-    }
-    builder.purge(of);
-    builder.send_message("q", sent, "id", None);
-    builder.drained("q");
-    builder.drained("dead");
-    violated(&builder)
-}
-
-#[test]
-fn retry_may_be_the_duplicate_of_a_purged_message_unless_the_purged_queue_deduplicates_it() {
-    let lost = [Invariant::NoLoss];
-    for (purged, published, expected) in [
-        ("q", true, &[][..]),
-        ("dead", false, &[]),
-        ("q", false, &lost),
-    ] {
-        let case = format!("purge of {purged}, published: {published}");
-        let verdict = |was_tried| missing_after_purge(purged, published, was_tried);
-        assert_eq!(verdict(true), expected, "{case}");
-        assert_eq!(verdict(false), lost, "{case}");
     }
 }

@@ -1,0 +1,100 @@
+//! A send that may have been acknowledged as a duplicate creates no message that could be lost.
+
+use zonemq_history::Invariant;
+use zonemq_history::event::{DeadLetters, NewMessage, Settings};
+
+use crate::builder::{HistoryBuilder, fifo, message, standard, violated};
+
+fn sent(body: &str, deduplication_id: &str) -> NewMessage {
+    NewMessage {
+        group: Some(deduplication_id.to_owned()),
+        deduplication_id: Some(deduplication_id.to_owned()),
+        ..message(body)
+    }
+}
+
+fn published(body: &str, deduplication_id: &str) -> NewMessage {
+    NewMessage {
+        published: true,
+        ..sent(body, deduplication_id)
+    }
+}
+
+fn subscribed(mut settings: Settings) -> Settings {
+    settings.subscribed = true;
+    settings
+}
+
+/// Whether these requests lose a message of the queue `q`, whose dead-letter queue is `dead`.
+fn loses(mut settings: Settings, requests: impl Fn(&mut HistoryBuilder)) -> bool {
+    let mut builder = HistoryBuilder::with("dead", fifo());
+    settings.dead_letters = Some(DeadLetters {
+        queue: "dead".to_owned(),
+        max_receives: 1,
+    });
+    builder.create("q", settings);
+    requests(&mut builder);
+    builder.drained("q");
+    builder.drained("dead");
+    let broken = violated(&builder);
+    assert!(matches!(broken[..], [] | [Invariant::NoLoss]), "{broken:?}");
+    !broken.is_empty()
+}
+
+fn retry_after_purge(builder: &mut HistoryBuilder, message: NewMessage) {
+    builder.try_to_send_message("q", message.clone());
+    builder.purge("q");
+    builder.send_message("q", message, "id", None);
+}
+
+#[test]
+fn retried_publish_may_be_the_duplicate_of_a_purged_message() {
+    for message in [published("m", "d"), sent("m", "d")] {
+        assert!(!loses(subscribed(fifo()), |it| {
+            retry_after_purge(it, message.clone());
+        }));
+    }
+}
+
+#[test]
+fn retried_send_may_be_the_duplicate_of_a_purged_dead_letter() {
+    assert!(!loses(fifo(), |it| {
+        it.try_to_send_message("q", sent("m", "d"));
+        it.receive("q", "m", "id", 1);
+        it.purge("dead");
+        it.send_message("q", sent("m", "d"), "id", None);
+    }));
+}
+
+#[test]
+fn retried_send_to_a_purged_queue_must_be_delivered() {
+    assert!(loses(fifo(), |it| retry_after_purge(it, sent("m", "d"))));
+    assert!(loses(subscribed(fifo()), |it| {
+        it.try_to_send_message("q", published("other", "other"));
+        retry_after_purge(it, sent("m", "d"));
+    }));
+}
+
+#[test]
+fn purge_excuses_no_message_that_is_first_published_or_delivered_after_it() {
+    assert!(loses(subscribed(fifo()), |it| {
+        it.purge("q");
+        it.send_message("q", published("m", "d"), "id", None);
+    }));
+    assert!(loses(subscribed(fifo()), |it| {
+        retry_after_purge(it, published("m", "d"));
+        it.receive("q", "m", "id", 1);
+    }));
+}
+
+#[test]
+fn fifo_topic_may_drop_a_duplicate_for_a_standard_queue() {
+    for (second_id, is_lost) in [("d", false), ("another", true)] {
+        let requests = |it: &mut HistoryBuilder| {
+            it.send_message("q", published("first", "d"), "d", None);
+            it.send_message("q", published("second", second_id), second_id, None);
+            it.consume("q", "first", "id", 1);
+        };
+        assert_eq!(loses(subscribed(standard()), requests), is_lost);
+    }
+}
