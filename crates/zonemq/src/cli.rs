@@ -85,11 +85,11 @@ pub(crate) enum Command {
     Router(RouterArgs),
     /// Add, replace, drain and remove nodes
     Member(MemberArgs),
-    /// Turn queue groups on in a running cluster, so that more nodes make it faster, even for one queue
+    /// Turn queue groups on in a running cluster, so that more nodes make it faster
     Scale(ScaleArgs),
     /// Give a queue a partition in every queue group
     Spread(SpreadArgs),
-    /// Create a cluster key, with which nodes authenticate each other: `zonemq cluster-key > cluster.key`
+    /// Create a cluster key, with which nodes authenticate each other
     ClusterKey,
     /// Print a link that opens the web console
     Console(ClusterArgs),
@@ -101,7 +101,7 @@ pub(crate) enum Command {
     Fault(FaultArgs),
     /// Verify the log and snapshots of a stopped node, or a backup file
     CheckStore(CheckStoreArgs),
-    /// Print the CA certificate of the cluster for TLS clients: `zonemq ca > ca.pem`
+    /// Print the CA certificate of the cluster for TLS clients
     Ca(EndpointArgs),
     /// Measure the performance of the local cluster, or of any SQS server
     Bench(BenchArgs),

@@ -36,7 +36,7 @@ pub(crate) const GROUPS: [(&str, &str); 7] = [
 #[rustfmt::skip]
 const EXAMPLES: &[(&str, &[&str])] = &[
     ("regional", &["up --detach"]),
-    ("testing", &["down"]),
+    ("regional", &["down"]),
     ("console", &["send orders shoes --create"]),
     ("console", &["publish events paid --create"]),
     ("testing", &["with -- pytest"]),
@@ -49,7 +49,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("console", &["trace --correlation order-17"]),
     ("cloudevents", &["events"]),
     ("operate", &["node --join 10.0.0.1:9324 --zone d --data n4 --cluster-key cluster.key"]),
-    ("regional", &["router --node 127.0.0.1:9324 --cluster-key cluster.key"]),
+    ("regional", &["router --node 10.0.0.1:9324 --cluster-key cluster.key"]),
     ("operate", &["member replace n2", "member status", "member add --zone d", "member remove n5", "member drain n2", "member undrain n2"]),
     ("scale", &["scale --queue-groups 12"]),
     ("scale", &["spread orders"]),
@@ -61,7 +61,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("recover", &["restore monday.zmq /var/lib/zonemq --cluster-key cluster.key"]),
     ("recover", &["webhooks resume"]),
     ("storage", &["check-store monday.zmq"]),
-    ("recover", &["recover --endpoint http://127.0.0.1:9324"]),
+    ("recover", &["recover --endpoint http://10.0.0.1:9324 --cluster-key cluster.key"]),
     ("teaching", &["learn minority"]),
     ("teaching", &["sandbox power"]),
     ("scripts", &["play minority --without wait-for-commit"]),
@@ -123,16 +123,19 @@ fn with_example(command: Command, path: &str, page: &str, examples: &[&str]) -> 
     })
 }
 
-/// Lists the commands in their groups. clap itself prints only one list.
+/// Lists the commands in their groups, for `-h` without their descriptions. clap itself prints only one list.
 fn with_groups(all: Command) -> Command {
     let (header, literal) = (
         all.get_styles().get_header(),
         all.get_styles().get_literal(),
     );
-    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
-    template.push_str("To begin, run `zonemq up`. The manual begins at docs/README.md.\n");
+    let mut long = "To begin, run `zonemq up`. The manual begins at docs/README.md.".to_owned();
+    let mut short = long.clone();
     for (task, names) in GROUPS {
-        let _ = writeln!(template, "\n{header}Commands {task}:{header:#}");
+        let heading = format!("\n\n{header}Commands {task}:{header:#}");
+        let list = names.replace(' ', ", ");
+        let _ = write!(short, "{heading}\n  {literal}{list}{literal:#}");
+        long.push_str(&heading);
         for command in names
             .split(' ')
             .filter_map(|name| all.find_subcommand(name))
@@ -141,21 +144,28 @@ fn with_groups(all: Command) -> Command {
                 command.get_name(),
                 command.get_about().cloned().unwrap_or_default(),
             );
-            let _ = writeln!(template, "  {literal}{name:12}{literal:#} {about}");
+            let _ = write!(long, "\n  {literal}{name:12}{literal:#} {about}");
         }
     }
-    let _ = write!(
-        template,
-        "\n{header}Options:{header:#}\n{{options}}\n\nFor the options of a command, run `zonemq help COMMAND`."
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
+         {header}Options:{header:#}\n{{options}}\n\nFor the options of a command, run `zonemq help COMMAND`."
     );
-    all.help_template(template)
+    all.before_help(short)
+        .before_long_help(long)
+        .help_template(template)
 }
 
 /// Removes clap's suggestions of what cannot be undone, and adds advice for words that people expect to work.
 pub(crate) fn with_safe_advice(mut error: clap::Error) -> clap::Error {
+    // `webhooks resume` cannot be undone, unlike `fault resume`.
+    let usage = error.get(ContextKind::Usage);
+    let is_of_webhooks = usage.is_some_and(|it| it.to_string().contains(" webhooks "));
     let is_safe = |text: &str| {
         let mut words = text.split([' ', '\'']);
-        !words.any(|word| IRREVERSIBLE.split(' ').any(|it| it == word))
+        !words.any(|word| {
+            IRREVERSIBLE.split(' ').any(|it| it == word) || is_of_webhooks && word == "resume"
+        })
     };
     for kind in [
         ContextKind::SuggestedSubcommand,
@@ -248,7 +258,7 @@ mod tests {
 
     #[test]
     fn short_help_fits_a_screen_and_each_argument_is_described() {
-        for mut command in commands() {
+        for mut command in [commands(), vec![command_line()]].concat() {
             let help = command.render_help().to_string();
             assert!(help.lines().count() <= SCREEN_LINES, "{help}");
             for arg in command.get_arguments().filter(|it| !it.is_hide_set()) {

@@ -213,6 +213,7 @@ mod tests {
     fn usage_error_is_one_line_with_a_suggestion_and_the_help_command() {
         for (words, message) in [
             ("zonemq upp", &["'upp'", "'up'", "`zonemq --help`"][..]),
+            ("zonemq fault resum", &["'resume'"]),
             (
                 "zonemq fault kil n1",
                 &["'kil'", "'kill'", "`zonemq fault --help`"],
@@ -244,6 +245,7 @@ mod tests {
             ("zonemq purge", "spread"),
             ("zonemq resume", "restore"),
             ("zonemq member rename", "replace"),
+            ("zonemq webhooks remove", "resume"),
             ("zonemq up --refresh", "--fresh"),
             ("zonemq --refresh up", "--fresh"),
             ("zonemq node --queues q.toml", "--queue-groups"),
