@@ -75,14 +75,20 @@ class Cluster:
         if self.options.get("tls"):
             self.ca.write_text(self.run("ca", f"--endpoint=http://{self.address(1)}"))
         if self.groups:
-            groups = f"--queue-groups={self.groups}"
-            self.operate("scale", groups, "--spread-queues=on-request", "--yes")
+            eventually(self._scale)
         self.until_placed()
         if len(self.nodes) == 6:
             voters = [tuple(it["voters"]) for it in self.status()["queue_groups"]]
             assert voters == [FIRST, JOINED, FIRST, JOINED]
         if self.options.get("auth") == "on":
             self.access_key = self.create_key("owner", ACCOUNT)
+
+    def _scale(self):
+        """Turns queue groups on. False if that takes longer than a request may wait."""
+        words = f"--queue-groups={self.groups}", "--spread-queues=on-request", "--yes"
+        code, _, errors = self.outcome("scale", *words, *self.as_operator())
+        assert code == 0 or "still being created" in errors, errors
+        return code == 0
 
     def address(self, node):
         return f"127.0.0.1:{self._ports[2 * node - 2]}"
