@@ -88,7 +88,7 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     machine.types(enable)
     until_it_serves(machine)
     send(machine, "before the backup")
-    assert "node.key" in machine.types(backup)
+    assert "node.key" in machine.types(backup.replace("http://10.0.0.1:9324", HERE))
     machine.types("cp /var/lib/zonemq/node.key cluster.key")
     send(machine, "after the backup")
     assert "orders" in machine.types(trial)

@@ -1,10 +1,13 @@
-"""The commands of docs/operate.md, typed on three machines as they are printed there."""
+"""The commands of docs/operate.md and docs/recover.md, typed on three machines as printed."""
 
 import json
 import os
 import pathlib
 import re
+import shlex
+import shutil
 import subprocess
+import sys
 
 import pytest
 from botocore.exceptions import ClientError
@@ -22,6 +25,12 @@ def printed_commands(word, page="operate"):
     """The blocks of a page that begin with `zonemq WORD`."""
     text = (DOCS / f"{page}.md").read_text()
     return re.findall(rf"```(?:sh|text)\n(zonemq {word} .*?)```", text, re.DOTALL)
+
+
+def printed_code(words, page):
+    """The first block or inline code of a page that contains these words."""
+    found = re.findall(r"```\w+\n(.*?)```|`(.*?)`", (DOCS / f"{page}.md").read_text(), re.DOTALL)
+    return next(block + inline for block, inline in found if words in block + inline)
 
 
 class Printed(Cluster):
@@ -53,6 +62,16 @@ class Printed(Cluster):
             node, "sh", "-c", script, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL
         )
 
+    def output(self, node, script):
+        """What a script prints on a machine. It must succeed."""
+        script = script.replace("/var/lib/zonemq", f"n{node}").replace("/backup", "backup")
+        script = script.replace("zonemq ", f"{os.environ['ZONEMQ_BIN']} ")
+        options = {"cwd": self.folder, "stdout": subprocess.PIPE, "text": True}
+        shell = self.network.start(node, "sh", "-ec", script, **options)
+        output, _ = shell.communicate(timeout=120)
+        assert shell.returncode == 0, f"{script}\n{output}"
+        return output
+
 
 @pytest.fixture
 def printed(tmp_path):
@@ -72,6 +91,26 @@ def test_a_cluster_starts_as_documented_and_any_node_reports_all_nodes(printed):
     asked = [os.environ["ZONEMQ_BIN"], "status", "--endpoint", f"http://10.0.0.1:{API}"]
     told = subprocess.run(asked, check=True, capture_output=True, text=True).stdout
     assert [f"10.0.0.{node}:{API}" in told for node in NODES] == [True] * 3, told
+
+
+def test_a_client_gets_its_message_back_after_a_backup_and_restore_as_documented(printed):
+    connect = printed_code("keys create", "operate")
+    settings = printed.output(NEW, f"{connect}export -p | grep ' AWS_'")
+
+    def client(call):
+        code = f"import boto3; print(boto3.resource('sqs').{call})"
+        return printed.output(NEW, settings + shlex.join([sys.executable, "-c", code]))
+
+    assert "AWS_ENDPOINT_URL_SQS" in settings
+    client("create_queue(QueueName='orders').send_message(MessageBody='shoes')")
+    printed.output(1, printed_code("zonemq backup", "recover"))
+    printed.stop()
+    for node in NODES:
+        shutil.rmtree(printed.folder / f"n{node}")
+    printed.output(1, printed_code("zonemq restore", "recover"))
+    printed.serve(NODES)
+    printed.output(1, printed_code("webhooks resume --endpoint", "recover"))
+    assert client("get_queue_by_name(QueueName='orders').receive_messages()[0].body") == "shoes\n"
 
 
 def test_a_new_machine_replaces_an_old_one_as_documented(printed):
