@@ -64,7 +64,7 @@ fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -
     // It is a duplicate of another message, which is checked instead.
     let is_duplicate = message.deliveries.is_empty()
         && (settings.fifo || messages.is_published(send))
-        && is_delivered_under_another_body(messages, send);
+        && may_repeat_another_body(messages, send);
     may_expire
         || is_duplicate
         || messages.may_be_deleted_before(message, u64::MAX)
@@ -83,10 +83,11 @@ fn purgeable_since(
 ) -> u64 {
     let (id, retried_at) = (&send.message.deduplication_id, send.call.invoked_at);
     let by_source = messages.settings(send.queue).fifo && purged != send.queue;
-    if id.is_none() || !(by_source || messages.is_published(send)) {
+    let is_remembered = |attempt: &Send<'_>| by_source || messages.is_published(attempt);
+    if id.is_none() || !is_remembered(send) {
         return retried_at;
     }
-    let mut attempts = message.sends.iter();
+    let mut attempts = message.sends.iter().filter(|it| is_remembered(it));
     let first = attempts.find(|it| !it.is_refused && it.message.deduplication_id == *id);
     // A delivery shows that the message has survived the purges before it.
     let deliveries = message.deliveries.iter().map(|it| it.call.invoked_at);
@@ -94,16 +95,22 @@ fn purgeable_since(
     seen_at.min(retried_at)
 }
 
-/// Whether a different body was sent with the same deduplication id.
-fn is_delivered_under_another_body(messages: &Messages<'_>, send: &Send<'_>) -> bool {
+/// Whether a different body with the same deduplication id may have been accepted first.
+fn may_repeat_another_body(messages: &Messages<'_>, send: &Send<'_>) -> bool {
     let Some(id) = &send.message.deduplication_id else {
         return false;
     };
+    // A direct send can overtake a publish that is on its way from another queue group.
+    let may_arrive_later =
+        messages.is_published(send) && !messages.history.arrives_at_once(send.queue);
     messages.by_body.values().any(|other| {
         other.sends.iter().any(|other| {
             other.queue == send.queue
                 && other.message.deduplication_id.as_ref() == Some(id)
                 && other.message.body != send.message.body
+                && !other.is_refused
+                && (other.call.invoked_at <= send.call.ended_at
+                    || may_arrive_later && !messages.is_published(other))
         })
     })
 }

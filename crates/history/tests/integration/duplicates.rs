@@ -78,6 +78,7 @@ fn retried_send_to_a_purged_queue_must_be_delivered() {
 #[test]
 fn purge_excuses_no_message_that_is_first_published_or_delivered_after_it() {
     assert!(loses(subscribed(fifo()), |it| {
+        it.try_to_send_message("q", sent("m", "d"));
         it.purge("q");
         it.send_message("q", published("m", "d"), "id", None);
     }));
@@ -97,4 +98,12 @@ fn fifo_topic_may_drop_a_duplicate_for_a_standard_queue() {
         };
         assert_eq!(loses(subscribed(standard()), requests), is_lost);
     }
+}
+
+#[test]
+fn message_is_no_duplicate_of_a_later_one() {
+    assert!(loses(fifo(), |it| {
+        it.send_message("q", sent("first", "d"), "id", None);
+        it.send_message("q", sent("second", "d"), "id", None);
+    }));
 }
