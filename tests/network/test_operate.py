@@ -66,8 +66,8 @@ class Printed(Cluster):
         """What a script prints on a machine. It must succeed."""
         script = script.replace("/var/lib/zonemq", f"n{node}").replace("/backup", "backup")
         script = script.replace("zonemq ", f"{os.environ['ZONEMQ_BIN']} ")
-        options = {"cwd": self.folder, "stdout": subprocess.PIPE, "text": True}
-        shell = self.network.start(node, "sh", "-ec", script, **options)
+        script = f"cd {self.folder}\n{script}"
+        shell = self.network.start(node, "sh", "-ec", script, stdout=subprocess.PIPE, text=True)
         output, _ = shell.communicate(timeout=120)
         assert shell.returncode == 0, f"{script}\n{output}"
         return output
@@ -101,7 +101,7 @@ def test_a_client_gets_its_message_back_after_a_backup_and_restore_as_documented
         code = f"import boto3; print(boto3.resource('sqs').{call})"
         return printed.output(NEW, settings + shlex.join([sys.executable, "-c", code]))
 
-    assert "AWS_ENDPOINT_URL_SQS" in settings
+    assert all(name in settings for name in ("AWS_ENDPOINT_URL_SQS", "AWS_ACCESS_KEY_ID"))
     client("create_queue(QueueName='orders').send_message(MessageBody='shoes')")
     printed.output(1, printed_code("zonemq backup", "recover"))
     printed.stop()

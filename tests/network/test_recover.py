@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-from conftest import NODES, Cluster
+from conftest import API, NODES, Cluster
 
 PAGE = pathlib.Path(__file__).parents[2] / "docs" / "storage.md"
 LOST = (2, 3)
@@ -33,10 +33,12 @@ def test_a_cluster_without_a_majority_recovers_from_one_node_as_documented(
     cluster.until(lambda: all(cluster.ask(node, "/admin/status")[0] == 200 for node in NODES), 30)
     assert cluster.health(1) == 503
 
-    (command,) = set(re.findall(r"`zonemq (recover n1 --endpoint \S+)`", PAGE.read_text()))
+    (command,) = set(re.findall(r"`zonemq (recover n1 --endpoint .+?)`", PAGE.read_text()))
+    command = command.replace("cluster.key", str(cluster.folder / "cluster.key"))
     told = []
     for node in LOST:
-        words = [os.environ["ZONEMQ_BIN"], *command.split()]
+        url = f"http://{cluster.network.address(node)}:{API}"
+        words = [os.environ["ZONEMQ_BIN"], *command.replace("URL", url).split()]
         asked = cluster.network.start(
             node, *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         )

@@ -53,8 +53,7 @@ pub(crate) struct RecoverArgs {
     #[command(flatten)]
     data: DataArgs,
 
-    /// URL of any node, in a cluster on several machines. Run the command on that machine, with
-    /// `http://127.0.0.1:9324`, or with the cluster key
+    /// URL of any node, in a cluster on several machines. Run the command on that machine, or with the cluster key
     #[arg(long, value_name = "URL")]
     endpoint: Option<String>,
 
