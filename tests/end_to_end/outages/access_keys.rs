@@ -14,8 +14,7 @@ const SNAPSHOT: &str = "zonemq_raft_snapshot_index{group=\"0\"}";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_key_stays_deleted_while_queue_groups_serve_without_the_clusters_own_group() {
-    let cluster =
-        TestCluster::start_with(&words("--queue-groups 6 --auth on --request-timeout 2s"));
+    let cluster = TestCluster::start_with(&words("--queue-groups 6 --auth on"));
     let [user, root] =
         [&["keys", "create", "user"][..], &["keys", "root"]].map(|words| cluster.access_key(words));
     // Changes of the members put the key into the snapshots of all nodes.

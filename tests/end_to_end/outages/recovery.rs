@@ -117,6 +117,14 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
         !public.contains("queue_names") && !public.contains(name(&queues[0])),
         "{public}"
     );
+    // The diagnosis asks the nodes, and so knows sooner than the planner, which relies on reports.
+    for node in 1..=3 {
+        until("the last report of group 1 has expired", async || {
+            let status = cluster.get_json(node, "/admin/status").await;
+            status.pointer("/queue_groups/0/leader") == Some(&Value::Null)
+        })
+        .await;
+    }
     for zone in ["b", "c"] {
         cluster.stdout(&["member", "add", "--zone", zone]);
     }
