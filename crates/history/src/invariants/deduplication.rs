@@ -6,7 +6,7 @@ use super::{Report, clock_error, moment};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
-const WINDOW: u64 = 300_000_000;
+pub(super) const WINDOW: u64 = 300_000_000;
 
 /// Queue, group (if ids are unique per group), and deduplication id.
 type Key<'h> = (&'h str, Option<&'h str>, &'h str);

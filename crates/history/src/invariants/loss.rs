@@ -3,7 +3,9 @@
 //! At the end, receivers drain a queue: they receive and delete until nothing arrives. So by then, a delete must have
 //! been requested for each acknowledged message.
 
-use super::{Report, moment};
+use super::deduplication::WINDOW;
+use super::time::FAILOVER_DRIFT_MICROS;
+use super::{Report, clock_error, moment};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
@@ -82,7 +84,9 @@ fn purgeable_since(
     purged: &str,
 ) -> u64 {
     let (id, retried_at) = (&send.message.deduplication_id, send.call.invoked_at);
-    let by_source = messages.settings(send.queue).fifo && purged != send.queue;
+    let by_source = messages.settings(send.queue).fifo
+        && purged != send.queue
+        && may_have_left(messages, message, send.queue, retried_at);
     let is_remembered = |attempt: &Send<'_>| by_source || messages.is_published(attempt);
     if id.is_none() || !is_remembered(send) {
         return retried_at;
@@ -92,7 +96,21 @@ fn purgeable_since(
     // A delivery shows that the message has survived the purges before it.
     let deliveries = message.deliveries.iter().map(|it| it.call.invoked_at);
     let seen_at = deliveries.fold(first.unwrap_or(send).call.invoked_at, u64::max);
-    seen_at.min(retried_at)
+    let remembered_for = if messages.history.clocks_are_right() {
+        WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS
+    } else {
+        u64::MAX
+    };
+    seen_at.clamp(retried_at.saturating_sub(remembered_for), retried_at)
+}
+
+/// Whether the message may have left a queue before this time, as a dead letter or by a move task.
+fn may_have_left(messages: &Messages<'_>, message: &Message<'_>, queue: &str, until: u64) -> bool {
+    let deliveries = message.deliveries.iter().map(|it| (it.queue, it.call));
+    let lost_receives = messages.lost_receives.iter().map(|it| (it.queue, it.call));
+    let moves = messages.moves.iter().map(|it| (it.source, it.call));
+    let mut calls = deliveries.chain(lost_receives).chain(moves);
+    calls.any(|(from, call)| from == queue && call.invoked_at < until)
 }
 
 /// Whether a different body with the same deduplication id may have been accepted first.

@@ -155,15 +155,13 @@ impl HistoryBuilder {
 
     pub(crate) fn deliver(&mut self, queue: &str, deliveries: Vec<Delivery>) -> Vec<String> {
         let handles = deliveries.iter().map(|d| d.handle.clone()).collect();
-        let operation = Operation::Receive {
-            queue: queue.to_owned(),
-            visibility_millis: None,
-            attempt: None,
-            wait_millis: None,
-        };
         let messages = deliveries;
-        self.call(operation, Some(Outcome::Received { messages }));
+        self.call(receive(queue), Some(Outcome::Received { messages }));
         handles
+    }
+
+    pub(crate) fn try_to_receive(&mut self, queue: &str) {
+        self.call(receive(queue), None);
     }
 
     pub(crate) fn delivery(&mut self, body: &str, id: &str, count: u64) -> Delivery {
@@ -315,6 +313,15 @@ impl HistoryBuilder {
             Verdict::Pass(summary) | Verdict::Violated(summary, _) => summary,
             Verdict::Unknown(why) => panic!("{why}"),
         }
+    }
+}
+
+fn receive(queue: &str) -> Operation {
+    Operation::Receive {
+        queue: queue.to_owned(),
+        visibility_millis: None,
+        attempt: None,
+        wait_millis: None,
     }
 }
 

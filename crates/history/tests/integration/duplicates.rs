@@ -57,13 +57,37 @@ fn retried_publish_may_be_the_duplicate_of_a_purged_message() {
 }
 
 #[test]
-fn retried_send_may_be_the_duplicate_of_a_purged_dead_letter() {
-    assert!(!loses(fifo(), |it| {
-        it.try_to_send_message("q", sent("m", "d"));
-        it.receive("q", "m", "id", 1);
-        it.purge("dead");
-        it.send_message("q", sent("m", "d"), "id", None);
-    }));
+fn retry_after_the_deduplication_window_must_be_delivered() {
+    for (seconds, clocks_err, is_lost) in
+        [(299, false, false), (301, false, true), (301, true, false)]
+    {
+        let requests = |it: &mut HistoryBuilder| {
+            if clocks_err {
+                it.inject_clock_fault();
+            }
+            it.try_to_send_message("q", published("m", "d"));
+            it.purge("q");
+            it.wait(seconds * 1000);
+            it.send_message("q", published("m", "d"), "id", None);
+        };
+        assert_eq!(loses(subscribed(fifo()), requests), is_lost, "{seconds} s");
+    }
+}
+
+#[test]
+fn retried_send_may_be_the_duplicate_of_a_purged_dead_letter_only_if_it_may_have_moved() {
+    let loses_after = |request: fn(&mut HistoryBuilder)| {
+        loses(fifo(), |it| {
+            it.try_to_send_message("q", sent("m", "d"));
+            request(it);
+            it.purge("dead");
+            it.send_message("q", sent("m", "d"), "id", None);
+        })
+    };
+    assert!(!loses_after(|it| drop(it.receive("q", "m", "id", 1))));
+    assert!(!loses_after(|it| it.try_to_receive("q")));
+    assert!(!loses_after(|it| it.start_move("q")));
+    assert!(loses_after(|it| it.try_to_receive("dead")));
 }
 
 #[test]
