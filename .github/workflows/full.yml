@@ -23,7 +23,7 @@ jobs:
         include:
           - { name: lint, suites: format clippy linters dependencies rustdoc standalone }
           - { name: clusters, suites: unit end-to-end outages }
-          - { name: simulator, suites: simulator instructions seeds }
+          - { name: simulator, suites: simulator instructions long-runs seeds }
           - { name: bugs, suites: bugs }
           - { name: clients, suites: boto3 node clients chaos combinations regional }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }

@@ -5,6 +5,7 @@ mod closed_pipe;
 mod elections;
 mod files;
 mod jobs;
+mod long_runs;
 mod scripts;
 
 use std::process::{Command, Output};
@@ -37,9 +38,8 @@ fn scenarios() -> Vec<String> {
 }
 
 /// Scenarios that have their own tests, with additional assertions.
-const TESTED_SEPARATELY: [&str; 7] = [
+const TESTED_SEPARATELY: [&str; 6] = [
     "stopped-workers",
-    "applications",
     "partial-partition",
     "leader-kill",
     "slow-election",
@@ -108,33 +108,6 @@ fn every_fault_scenario_passes_without_violations() {
 fn upgrade_after_the_last_fault_ends_the_healthy_period() {
     let text = simulate(0, &["run", "bit-rot", "--seed=8", "--verbose"]);
     assert!(text.contains("25.000 s  n3 is upgraded"), "{text}");
-}
-
-#[test]
-fn repeated_damage_to_one_disk_loses_nothing() {
-    let scenario = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scenarios/repeated-damage.toml"
-    );
-    simulate(0, &["explore", scenario, "--seeds", "0..6"]);
-}
-
-#[test]
-fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
-    for scenario in ["disk-damaged", "disk-damaged-synced"] {
-        simulate(0, &["explore", scenario, "--seeds", "2..10"]);
-        simulate(
-            0,
-            &[
-                "explore",
-                scenario,
-                "--seeds",
-                "10..14",
-                "--queue-groups",
-                "3",
-            ],
-        );
-    }
 }
 
 #[test]
@@ -222,26 +195,7 @@ fn no_output_replaces_a_scenario() {
 }
 
 #[test]
-fn each_pair_of_features_meets_on_one_queue_of_a_drawn_application() {
-    let text = simulate(0, &["explore", "applications", "--seeds", "1..81"]);
-    assert!(text.contains("136 of 136 pairs"), "{text}");
-}
-
-#[test]
-fn operator_who_follows_the_diagnosis_always_gets_a_whole_cluster() {
-    let text = simulate(0, &["groups", "outage", "--seeds", "0..12"]);
-    assert!(text.contains(": 12 passed"), "{text}");
-}
-
-#[test]
-fn backup_during_faults_is_complete_and_its_copy_never_harms_the_original() {
-    let text = simulate(0, &["groups", "backup", "--seeds", "0..8"]);
-    assert!(text.contains(": 8 passed"), "{text}");
-}
-
-#[test]
 fn same_seed_reproduces_a_simulation_byte_for_byte() {
-    // This test is the last, so both processors are free.
     let arguments = ["explore", SHORT, "--seeds", "0..2", "--twice"];
     let text = simulate(0, &[&arguments[..], &["--jobs", "2"]].concat());
     assert!(text.contains(": 2 passed"), "{text}");
@@ -261,77 +215,19 @@ fn injected_bugs_are_detected() {
             "40",
             "--jobs",
             "1",
-            "leader-restored",
+            // These are found within seconds. `scripts/test bugs` looks for all.
             "append-acknowledged-at-once",
             "vote-not-awaited",
-            "vote-ignores-log",
-            "clock-of-the-replica",
-            "request-ids-forgotten",
-            "mended-not-kept",
             "empty-node-votes",
             "older-disk-unnoticed",
             "lost-end-unnoticed",
-            "memory-not-limited",
             "overload-not-refused",
-            "stamp-without-bound",
-            "rule-without-gate",
-            "raised-by-majority",
             "channel-repeats",
             "channel-skips",
-            "refusal-forgotten",
-            "numbers-reused-after-recovery",
-            "idle-group-keeps-the-log",
-            "outdated-keys-serve",
-            "recovered-from-shorter-log",
-            "refusal-counts-as-answer",
-            "replay-loses-time",
-            "restart-ignores-lag",
-            "copy-starts-over",
-            "deduplicated-by-arrival",
-            "late-reply-confirms-leader",
-            "gone-receiver-waits-on",
-            "long-poll-under-a-new-id",
-            "retry-in-another-partition",
-            "hand-over-ends-with-messages",
-            "wait-not-renewed",
-            "recovered-home-prevails",
-            "half-done-looks-done",
-            "unheard-partition-skipped",
-            "lease-ignored",
-            "resumed-under-a-new-id",
-            "resumed-overtakes-attempt",
-            "unreadable-letter-returns",
-            "router-mixes-clusters",
-            "nearest-partition-fills",
-            "upgrade-overtakes-home",
         ],
     );
-    assert!(text.contains("43 of 43 bugs caught"), "{text}");
+    assert!(text.contains("8 of 8 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
-}
-
-#[test]
-fn every_kind_of_fault_takes_effect() {
-    let text = simulate(0, &["faults"]);
-    assert!(text.contains("47 of 47 kinds took effect"), "{text}");
-}
-
-#[test]
-fn failure_of_any_fsync_loses_no_acknowledged_message() {
-    let short = ["syncs", "--stride", "45", "--jobs", "1"];
-    simulate(0, &short);
-    let text = simulate(
-        1,
-        &[&short[..2], &["150", "--plant", "sync-error-ignored"]].concat(),
-    );
-    assert!(text.contains("--failing-sync n"), "{text}");
-}
-
-#[test]
-fn flipped_bits_on_disk_are_reported_and_repaired() {
-    let text = simulate(0, &["flips", "--stride", "2003", "--jobs", "1"]);
-    assert!(!text.contains("(0 at the start"), "{text}");
-    assert!(!text.contains(", 0 by the scrub"), "{text}");
 }
 
 #[test]
