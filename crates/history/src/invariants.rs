@@ -3,6 +3,7 @@
 mod attempts;
 mod counting;
 mod deduplication;
+mod duplicates;
 mod fifo;
 mod late_requests;
 pub(crate) mod loss;

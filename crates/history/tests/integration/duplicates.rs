@@ -30,7 +30,7 @@ fn loses(mut settings: Settings, requests: impl Fn(&mut HistoryBuilder)) -> bool
     let mut builder = HistoryBuilder::with("dead", fifo());
     settings.dead_letters = Some(DeadLetters {
         queue: "dead".to_owned(),
-        max_receives: 1,
+        max_receives: 2,
     });
     builder.create("q", settings);
     requests(&mut builder);
@@ -84,7 +84,8 @@ fn retried_send_may_be_the_duplicate_of_a_purged_dead_letter_only_if_it_may_have
             it.send_message("q", sent("m", "d"), "id", None);
         })
     };
-    assert!(!loses_after(|it| drop(it.receive("q", "m", "id", 1))));
+    assert!(loses_after(|it| drop(it.receive("q", "m", "id", 1))));
+    assert!(!loses_after(|it| drop(it.receive("q", "m", "id", 2))));
     assert!(!loses_after(|it| it.try_to_receive("q")));
     assert!(!loses_after(|it| it.start_move("q")));
     assert!(loses_after(|it| it.try_to_receive("dead")));
@@ -129,5 +130,75 @@ fn message_is_no_duplicate_of_a_later_one() {
     assert!(loses(fifo(), |it| {
         it.send_message("q", sent("first", "d"), "id", None);
         it.send_message("q", sent("second", "d"), "id", None);
+    }));
+}
+
+#[test]
+fn deduplication_window_begins_with_the_first_attempt_and_follows_queue_time() {
+    assert!(loses(subscribed(fifo()), |it| {
+        it.try_to_send_message("q", published("m", "d"));
+        it.receive("q", "m", "id", 1);
+        it.advance_clock(301_000);
+        it.purge("q");
+        it.send_message("q", published("m", "d"), "id", None);
+    }));
+}
+
+#[test]
+fn purge_of_dead_letters_excuses_no_message_that_is_received_only_after_it() {
+    assert!(loses(subscribed(fifo()), |it| {
+        it.try_to_send_message("q", published("m", "d"));
+        it.purge("dead");
+        it.try_to_receive("q");
+        it.send_message("q", published("m", "d"), "id", None);
+    }));
+}
+
+#[test]
+fn another_body_excuses_a_message_only_while_the_queue_remembers_its_id() {
+    let loses_after = |request: fn(&mut HistoryBuilder), group: &str| {
+        let mut settings = fifo();
+        settings.deduplicates_by_group = true;
+        loses(settings, |it| {
+            it.try_to_send_message("q", sent("first", "d"));
+            it.consume("q", "first", "id", 1);
+            request(it);
+            let mut second = sent("second", "d");
+            second.group = Some(group.to_owned());
+            it.send_message("q", second, "id", None);
+        })
+    };
+    assert!(!loses_after(|it| it.wait(299_000), "d"));
+    assert!(loses_after(|it| it.wait(301_000), "d"));
+    assert!(loses_after(|it| it.purge("q"), "d"));
+    assert!(loses_after(|_| {}, "another"));
+}
+
+#[test]
+fn publish_from_another_queue_group_may_be_the_duplicate_of_a_later_message_that_is_delivered() {
+    for later in [sent("second", "d"), published("second", "d")] {
+        for is_delivered in [true, false] {
+            let requests = |it: &mut HistoryBuilder| {
+                it.queue_groups();
+                it.send_message("q", published("first", "d"), "other", None);
+                it.send_message("q", later.clone(), "id", None);
+                if is_delivered {
+                    it.consume("q", "second", "id", 1);
+                }
+            };
+            assert_eq!(loses(subscribed(fifo()), requests), !is_delivered);
+        }
+    }
+}
+
+#[test]
+fn topic_may_drop_the_retry_of_a_publish_that_the_queue_has_dropped() {
+    assert!(!loses(subscribed(fifo()), |it| {
+        it.send_message("q", sent("first", "d"), "id", None);
+        it.consume("q", "first", "id", 1);
+        it.wait(200_000);
+        it.try_to_send_message("q", published("second", "d"));
+        it.wait(200_000);
+        it.send_message("q", published("second", "d"), "other", None);
     }));
 }

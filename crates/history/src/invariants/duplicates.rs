@@ -1,0 +1,139 @@
+//! When a send may have been acknowledged as a duplicate, and so has created no message that could be lost.
+//!
+//! A FIFO topic and a FIFO queue each remember deduplication ids for five minutes. A purge makes only the purged queue
+//! forget them.
+
+use super::clock_error;
+use super::deduplication::WINDOW;
+use super::time::FAILOVER_DRIFT_MICROS;
+use crate::history::Call;
+use crate::messages::{Message, Messages, Send};
+
+/// Whether `send` may be the duplicate of an earlier attempt, whose message was purged in the meantime.
+pub(super) fn may_repeat_purged_attempt(
+    messages: &Messages<'_>,
+    message: &Message<'_>,
+    send: &Send<'_>,
+) -> bool {
+    let reachable = messages.reachable_from(send.queue);
+    message.sends.iter().any(|first| {
+        // A delivery shows that the message has survived the purges before it.
+        let deliveries = message.deliveries.iter().map(|it| it.call.invoked_at);
+        let seen_at = deliveries.fold(first.call.invoked_at, u64::max);
+        let accepted_by = accepted_by(messages, message, first);
+        messages.purges.iter().any(|purge| {
+            let purged_by = purge.call.logged_by;
+            let removes_only_the_message = if purge.queue == send.queue {
+                messages.is_published(first) && messages.is_published(send)
+            } else {
+                reachable.iter().any(|it| it == purge.queue)
+                    && may_have_left(messages, message, first, purged_by)
+            };
+            seen_at <= purged_by
+                && removes_only_the_message
+                && may_repeat(messages, send, first, accepted_by.min(purged_by))
+        })
+    })
+}
+
+/// Whether `send` may be the duplicate of a message with another body, which is checked instead.
+pub(super) fn may_repeat_another_body(
+    messages: &Messages<'_>,
+    message: &Message<'_>,
+    send: &Send<'_>,
+) -> bool {
+    let may_follow = |attempt: &Send<'_>, other: &Message<'_>| {
+        // Only a delivery shows which came first. Without it, two lost messages would excuse each other.
+        let may_be_overtaken = may_arrive_later(messages, attempt) && !other.deliveries.is_empty();
+        other.sends.iter().any(|first| {
+            first.message.body != send.message.body
+                && first.message.deduplication_id == send.message.deduplication_id
+                && (first.call.invoked_at <= send.call.ended_at || may_be_overtaken)
+                && may_repeat(
+                    messages,
+                    attempt,
+                    first,
+                    accepted_by(messages, other, first),
+                )
+        })
+    };
+    // The queue can drop one attempt, and the topic its retry.
+    message.deliveries.is_empty()
+        && message.sends.iter().any(|attempt| {
+            may_repeat(messages, send, attempt, attempt.call.logged_by)
+                && (messages.by_body.values()).any(|other| may_follow(attempt, other))
+        })
+}
+
+/// Whether the topic or the queue may still remember the id of `first`, accepted by this time, when `send` repeats it.
+fn may_repeat(
+    messages: &Messages<'_>,
+    send: &Send<'_>,
+    first: &Send<'_>,
+    accepted_by: u64,
+) -> bool {
+    let (id, sent_at) = (&send.message.deduplication_id, send.call.invoked_at);
+    let is_same = first.queue == send.queue && first.message.deduplication_id == *id;
+    if id.is_none() || !is_same || first.is_refused {
+        return false;
+    }
+    let is_between = |call: &Call| accepted_by < call.invoked_at && call.ended_at < sent_at;
+    let advances = messages.advances.iter().filter(|(it, _)| is_between(it));
+    let skipped: u64 = advances.map(|(_, millis)| millis * 1000).sum();
+    let least_age = sent_at.saturating_sub(accepted_by) + skipped;
+    let has_expired = messages.history.clocks_are_right()
+        && least_age > WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS;
+
+    let settings = messages.settings(send.queue);
+    let by_topic = messages.is_published(first) && messages.is_published(send);
+    let by_queue = settings.fifo
+        && (!settings.deduplicates_by_group || first.message.group == send.message.group)
+        && !(messages.purges.iter()).any(|it| it.queue == send.queue && is_between(it.call));
+    !has_expired && (by_topic || by_queue)
+}
+
+/// The latest time at which an attempt can have reached all that remember its id.
+fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_>) -> u64 {
+    let latest = if may_arrive_later(messages, attempt) {
+        u64::MAX
+    } else {
+        attempt.call.logged_by
+    };
+    // After a second attempt has begun, a delivery can stem from either.
+    let is_only_attempt = |until: &u64| {
+        let begun = message
+            .sends
+            .iter()
+            .filter(|it| it.call.invoked_at <= *until);
+        attempt.call.invoked_at <= *until && begun.count() == 1
+    };
+    let deliveries = message.deliveries.iter().map(|it| it.call.ended_at);
+    deliveries.filter(is_only_attempt).fold(latest, u64::min)
+}
+
+/// Whether it is a publish that can be acknowledged on its way from another queue group to a FIFO queue.
+fn may_arrive_later(messages: &Messages<'_>, send: &Send<'_>) -> bool {
+    messages.is_published(send)
+        && messages.settings(send.queue).fifo
+        && !messages.history.arrives_at_once(send.queue)
+}
+
+/// Whether the message of an attempt may have left its queue by this time, as a dead letter or by a move task.
+fn may_have_left(
+    messages: &Messages<'_>,
+    message: &Message<'_>,
+    attempt: &Send<'_>,
+    until: u64,
+) -> bool {
+    let policy = messages.settings(attempt.queue).dead_letters;
+    let max_receives = policy.map_or(u64::MAX, |it| it.max_receives);
+    let last_deliveries = (message.deliveries.iter())
+        .filter(|it| it.delivery.receive_count >= max_receives)
+        .map(|it| (it.queue, it.call));
+    let lost_receives = (messages.lost_receives.iter())
+        .filter(|it| it.call.logged_by >= attempt.call.invoked_at)
+        .map(|it| (it.queue, it.call));
+    let moves = messages.moves.iter().map(|it| (it.source, it.call));
+    let mut calls = last_deliveries.chain(lost_receives).chain(moves);
+    calls.any(|(from, call)| from == attempt.queue && call.invoked_at <= until)
+}
