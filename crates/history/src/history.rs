@@ -211,6 +211,10 @@ impl History {
         !self.has_queue_groups || connected.is_some()
     }
 
+    pub(crate) fn has_queue_groups(&self) -> bool {
+        self.has_queue_groups
+    }
+
     /// Whether guarantees about time can be judged.
     pub fn clocks_are_right(&self) -> bool {
         !self.clocks_err

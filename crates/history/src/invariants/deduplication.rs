@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::duplicates::window_start;
 use super::{Report, clock_error, moment};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
@@ -42,10 +43,9 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
             let (Some(one), Some(other)) = (pair[0].accepted, pair[1].accepted) else {
                 continue;
             };
-            let (since, until) = (pair[0].call.invoked_at, pair[1].call.ended_at);
-            let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
-            let is_within = longest + clock_error(WINDOW) < WINDOW;
-            if is_within && one != other && !messages.may_be_purged(queue, since, until) {
+            // Sends that overlap can take effect in any order.
+            let until = pair[0].call.ended_at.max(pair[1].call.ended_at);
+            if one != other && pair.iter().all(|send| is_remembered(messages, send, until)) {
                 report.add(
                     Invariant::Deduplication,
                     until,
@@ -55,7 +55,7 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
                         one.message_id,
                         moment(pair[0].call.ended_at),
                         other.message_id,
-                        moment(until),
+                        moment(pair[1].call.ended_at),
                     ),
                 );
             }
@@ -97,10 +97,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
         return;
     };
     // Both were created between the first attempt and the first sign of the second message.
-    let since = first.call.invoked_at;
-    let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
-    if longest + clock_error(WINDOW) < WINDOW && !messages.may_be_purged(first.queue, since, until)
-    {
+    if is_remembered(messages, first, until) {
         report.add(
             Invariant::Deduplication,
             until,
@@ -112,4 +109,16 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
             ),
         );
     }
+}
+
+/// Whether the queue certainly remembers the id of a send until this time. A duplicate does not extend the window.
+fn is_remembered(messages: &Messages<'_>, send: &Send<'_>, until: u64) -> bool {
+    let is_within = |since: u64| {
+        let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
+        longest + clock_error(WINDOW) < WINDOW
+    };
+    // The last condition implies the first, but searches all sends.
+    is_within(send.call.invoked_at)
+        && !messages.may_be_purged(send.queue, send.call.invoked_at, until)
+        && is_within(window_start(messages, send))
 }

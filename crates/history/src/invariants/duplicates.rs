@@ -29,9 +29,16 @@ pub(super) fn may_repeat_purged_attempt(
                 reachable.iter().any(|it| it == purge.queue)
                     && may_have_left(messages, message, first, purged_by)
             };
-            seen_at <= purged_by
-                && removes_only_the_message
-                && may_repeat(messages, send, first, accepted_by.min(purged_by))
+            let accepted_by = accepted_by.min(purged_by);
+            let repeats = |attempt| may_repeat(messages, attempt, first, accepted_by);
+            let is_repeated = || {
+                if messages.is_published(first) {
+                    repeats(send)
+                } else {
+                    attempts_at_queue(messages, message, send).any(repeats)
+                }
+            };
+            seen_at <= purged_by && removes_only_the_message && is_repeated()
         })
     })
 }
@@ -57,12 +64,41 @@ pub(super) fn may_repeat_another_body(
                 )
         })
     };
-    // The queue can drop one attempt, and the topic its retry.
-    message.deliveries.is_empty()
-        && message.sends.iter().any(|attempt| {
-            may_repeat(messages, send, attempt, attempt.call.logged_by)
-                && (messages.by_body.values()).any(|other| may_follow(attempt, other))
+    // A message that was delivered is no duplicate, unless it was purged before its retry.
+    let reachable = messages.reachable_from(send.queue);
+    let may_be_purged =
+        |since| (reachable.iter()).any(|it| messages.may_be_purged(it, since, u64::MAX));
+    (message.deliveries.iter()).all(|it| may_be_purged(it.call.invoked_at))
+        && attempts_at_queue(messages, message, send)
+            .any(|attempt| (messages.by_body.values()).any(|other| may_follow(attempt, other)))
+}
+
+/// The earliest time at which the deduplication window that `send` falls into can have begun.
+pub(super) fn window_start(messages: &Messages<'_>, send: &Send<'_>) -> u64 {
+    let originals = messages.by_body.values().flat_map(|message| {
+        message.sends.iter().filter(move |first| {
+            let ids = first.message_id().zip(send.message_id());
+            first.message.deduplication_id == send.message.deduplication_id
+                && ids.is_none_or(|(one, other)| one == other)
+                && may_repeat(messages, send, first, accepted_by(messages, message, first))
         })
+    });
+    let starts = originals.map(|first| first.call.invoked_at);
+    starts.fold(send.call.invoked_at, u64::min)
+}
+
+/// The attempts that can have reached the queue for `send`: itself, and the publishes for which the topic may drop it.
+fn attempts_at_queue<'m, 'h>(
+    messages: &'m Messages<'h>,
+    message: &'m Message<'h>,
+    send: &'m Send<'h>,
+) -> impl Iterator<Item = &'m Send<'h>> {
+    let publishes = message.sends.iter().filter(|it| {
+        messages.is_published(it)
+            && messages.is_published(send)
+            && may_repeat(messages, send, it, it.call.logged_by)
+    });
+    publishes.chain([send])
 }
 
 /// Whether the topic or the queue may still remember the id of `first`, accepted by this time, when `send` repeats it.
@@ -115,7 +151,7 @@ fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_
 fn may_arrive_later(messages: &Messages<'_>, send: &Send<'_>) -> bool {
     messages.is_published(send)
         && messages.settings(send.queue).fifo
-        && !messages.history.arrives_at_once(send.queue)
+        && messages.history.has_queue_groups()
 }
 
 /// Whether the message of an attempt may have left its queue by this time, as a dead letter or by a move task.

@@ -186,19 +186,48 @@ fn publish_from_another_queue_group_may_be_the_duplicate_of_a_later_message_that
                     it.consume("q", "second", "id", 1);
                 }
             };
-            assert_eq!(loses(subscribed(fifo()), requests), !is_delivered);
+            assert_eq!(loses(fifo(), requests), !is_delivered);
         }
     }
 }
 
 #[test]
 fn topic_may_drop_the_retry_of_a_publish_that_the_queue_has_dropped() {
-    assert!(!loses(subscribed(fifo()), |it| {
-        it.send_message("q", sent("first", "d"), "id", None);
-        it.consume("q", "first", "id", 1);
-        it.wait(200_000);
-        it.try_to_send_message("q", published("second", "d"));
-        it.wait(200_000);
-        it.send_message("q", published("second", "d"), "other", None);
+    for original in ["m", "another"] {
+        assert!(!loses(subscribed(fifo()), |it| {
+            it.try_to_send_message("q", sent(original, "d"));
+            it.receive("q", original, "id", 2);
+            it.purge("dead");
+            it.wait(200_000);
+            it.try_to_send_message("q", published("m", "d"));
+            it.wait(200_000);
+            it.send_message("q", published("m", "d"), "other", None);
+        }));
+    }
+}
+
+#[test]
+fn retry_of_a_purged_message_may_be_the_duplicate_of_another_body() {
+    assert!(!loses(fifo(), |it| {
+        it.try_to_send_message("q", sent("m", "d"));
+        it.receive("q", "m", "purged", 1);
+        it.purge("q");
+        it.send_message("q", sent("another", "d"), "id", None);
+        it.send_message("q", sent("m", "d"), "id", None);
+        it.consume("q", "another", "id", 1);
     }));
+}
+
+#[test]
+fn duplicate_does_not_extend_the_deduplication_window() {
+    for (seconds, broken) in [(149, &[Invariant::Deduplication][..]), (151, &[])] {
+        let mut builder = HistoryBuilder::with("q", fifo());
+        for (body, id) in [("first", "id"), ("second", "id"), ("third", "new")] {
+            builder.send_message("q", sent(body, "d"), id, None);
+            builder.wait(seconds * 1000);
+        }
+        builder.purge("q");
+        builder.drained("q");
+        assert_eq!(violated(&builder), broken, "{seconds} s");
+    }
 }
