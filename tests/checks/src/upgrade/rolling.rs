@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde_json::Value;
 use zonemq_tests::client::{connect_with_retries, create_queue};
-use zonemq_tests::cluster::{NodeStatus, Status, TestCluster};
+use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::drain::{assert_exactly_as_sent, drain};
 use zonemq_tests::queue::Queue;
 use zonemq_tests::senders::Senders;
@@ -37,7 +37,9 @@ const WITH_TOPICS: u64 = 4;
 const WITH_WILDCARDS: u64 = 10;
 const RAISED_WITHIN: Duration = Duration::from_mins(1);
 const COMPARED_EVERY: u64 = 8192;
-const COMPARED_WITHIN: Duration = Duration::from_mins(5);
+const COMPARED_WITHIN: Duration = Duration::from_mins(1);
+/// Limits each step and not the whole wait, since a busy machine needs many minutes for thousands of entries.
+const GROWS_WITHIN: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Upgrades a cluster of three nodes under load, then starts one with the earlier release once more.
@@ -188,6 +190,7 @@ async fn raised(cluster: &TestCluster) -> Option<u64> {
 
 /// The state hashes of all nodes at one log index after the given one.
 async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
+    passes_comparison(cluster, index + 1).await;
     let until = Instant::now() + COMPARED_WITHIN;
     loop {
         let mut compared = Vec::new();
@@ -223,20 +226,21 @@ async fn change_queues(cluster: &TestCluster, through: u64) {
 /// Waits until all nodes have applied an entry after which states are compared, and some more.
 async fn passes_comparison(cluster: &TestCluster, last: u64) {
     let next = last.next_multiple_of(COMPARED_EVERY);
-    let until = Instant::now() + COMPARED_WITHIN;
-    let has_passed = |status: &Status| {
-        let applied = |node: &NodeStatus| node.applied_index.unwrap_or_default();
-        status
-            .nodes
-            .iter()
-            .all(|node| applied(node) > next + COMPARED_EVERY / 16)
-    };
-    while !has_passed(&cluster.status()) {
-        assert!(
-            Instant::now() < until,
-            "the log does not grow to entry {next}"
-        );
+    let (mut reached, mut grown_at) = (0, Instant::now());
+    while reached <= next + COMPARED_EVERY / 16 {
         tokio::time::sleep(POLL_INTERVAL).await;
+        let mut applied = u64::MAX;
+        for node in NODES {
+            let index = admin_status(cluster, node).await["applied_index"].as_u64();
+            applied = applied.min(index.unwrap_or_default());
+        }
+        if applied > reached {
+            (reached, grown_at) = (applied, Instant::now());
+        }
+        assert!(
+            grown_at.elapsed() < GROWS_WITHIN,
+            "the log has stopped at entry {reached}, on its way past {next}"
+        );
     }
 }
 
