@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::duplicates::window_start;
+use super::duplicates::{WINDOW, window_start};
 use super::{Report, clock_error, moment};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
-
-pub(super) const WINDOW: u64 = 300_000_000;
 
 /// Queue, group (if ids are unique per group), and deduplication id.
 type Key<'h> = (&'h str, Option<&'h str>, &'h str);

@@ -4,10 +4,12 @@
 //! forget them.
 
 use super::clock_error;
-use super::deduplication::WINDOW;
 use super::time::FAILOVER_DRIFT_MICROS;
 use crate::history::Call;
 use crate::messages::{Message, Messages, Send};
+
+/// How long an id is remembered, in microseconds.
+pub(super) const WINDOW: u64 = 300_000_000;
 
 /// Whether `send` may be the duplicate of an earlier attempt, whose message was purged in the meantime.
 pub(super) fn may_repeat_purged_attempt(
@@ -49,6 +51,10 @@ pub(super) fn may_repeat_another_body(
     message: &Message<'_>,
     send: &Send<'_>,
 ) -> bool {
+    // This spares most lost messages the search of all sends.
+    if send.message.deduplication_id.is_none() {
+        return false;
+    }
     let may_follow = |attempt: &Send<'_>, other: &Message<'_>| {
         // Only a delivery shows which came first. Without it, two lost messages would excuse each other.
         let may_be_overtaken = may_arrive_later(messages, attempt) && !other.deliveries.is_empty();
