@@ -7,7 +7,7 @@ use zonemq_tests::binary::{self, assert_usage_error, words};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::Api;
-use zonemq_tests::wait::until;
+use zonemq_tests::wait::{until, until_seen};
 
 use super::{
     copy_folder, destroy, grow_to_six, metric, name, queue_in_each_group, until_status_says,
@@ -110,8 +110,12 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
         groups.any(|it| it["state"] == "without_majority") && !all.to_string().contains("unknown")
     })
     .await;
-    let printed = until_status_says(&cluster, "`zonemq recover --destroyed n5,n6`").await;
-    assert!(printed.contains(name(&queues[0])), "{printed}");
+    // A node names the queues of a group only once it misses its leader, which can be after the advice has appeared.
+    let status = async || cluster.stdout(&["status"]);
+    until_seen("the advice, and the queue of group 1", status, |it| {
+        it.contains("`zonemq recover --destroyed n5,n6`") && it.contains(name(&queues[0]))
+    })
+    .await;
     let public = cluster.get(4, "/admin/status").await.1 + &cluster.get(4, "/health").await.1;
     assert!(
         !public.contains("queue_names") && !public.contains(name(&queues[0])),
