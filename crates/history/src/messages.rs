@@ -19,6 +19,8 @@ pub(crate) struct Messages<'h> {
     pub(crate) lost_receives: Vec<OfQueue<'h>>,
     /// Changes of the visibility timeout by receipt handle.
     pub(crate) changes: BTreeMap<&'h str, Vec<&'h Call>>,
+    /// The sends that have a deduplication id, by their queue and that id.
+    by_deduplication_id: BTreeMap<(&'h str, &'h str), Vec<Send<'h>>>,
     /// The queues in which the field `published` tells publishes from direct sends.
     with_marked_publishes: BTreeSet<&'h str>,
 }
@@ -90,6 +92,7 @@ impl<'h> Messages<'h> {
             advances: Vec::new(),
             lost_receives: Vec::new(),
             changes: BTreeMap::new(),
+            by_deduplication_id: BTreeMap::new(),
             with_marked_publishes: BTreeSet::new(),
         };
         for call in history.calls() {
@@ -182,6 +185,10 @@ impl<'h> Messages<'h> {
                 accepted,
                 is_refused,
             };
+            if let Some(id) = &message.deduplication_id {
+                let sends = self.by_deduplication_id.entry((queue, id)).or_default();
+                sends.push(attempt);
+            }
             let message = self.by_body.entry(&message.body).or_default();
             message.sends.push(attempt);
         }
@@ -215,6 +222,16 @@ impl<'h> Messages<'h> {
         } else {
             self.settings(send.queue).subscribed
         }
+    }
+
+    /// The sends with the queue and the deduplication id of this one, including itself, and their messages.
+    pub(crate) fn sharing_id_with(
+        &self,
+        send: &Send<'h>,
+    ) -> impl Iterator<Item = (&Message<'h>, &Send<'h>)> {
+        let id = send.message.deduplication_id.as_deref();
+        let sends = id.and_then(|id| self.by_deduplication_id.get(&(send.queue, id)));
+        (sends.into_iter().flatten()).map(|it| (&self.by_body[it.message.body.as_str()], it))
     }
 
     /// Deletes of this delivery that succeeded, or may have.

@@ -115,7 +115,7 @@ fn is_remembered(messages: &Messages<'_>, send: &Send<'_>, until: u64) -> bool {
         let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
         longest + clock_error(WINDOW) < WINDOW
     };
-    // The last condition implies the first, but searches all sends.
+    // The last condition implies the first, but searches all sends with the id.
     is_within(send.call.invoked_at)
         && !messages.may_be_purged(send.queue, send.call.invoked_at, until)
         && is_within(window_start(messages, send))

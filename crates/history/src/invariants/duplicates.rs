@@ -51,46 +51,57 @@ pub(super) fn may_repeat_another_body(
     message: &Message<'_>,
     send: &Send<'_>,
 ) -> bool {
-    // This spares most lost messages the search of all sends.
-    if send.message.deduplication_id.is_none() {
-        return false;
-    }
-    let may_follow = |attempt: &Send<'_>, other: &Message<'_>| {
+    let may_follow = |attempt: &Send<'_>, other: &Message<'_>, first: &Send<'_>| {
         // Only a delivery shows which came first. Without it, two lost messages would excuse each other.
         let may_be_overtaken = may_arrive_later(messages, attempt) && !other.deliveries.is_empty();
-        other.sends.iter().any(|first| {
-            first.message.body != send.message.body
-                && first.message.deduplication_id == send.message.deduplication_id
-                && (first.call.invoked_at <= send.call.ended_at || may_be_overtaken)
-                && may_repeat(
-                    messages,
-                    attempt,
-                    first,
-                    accepted_by(messages, other, first),
-                )
-        })
+        first.message.body != send.message.body
+            && (first.call.invoked_at <= send.call.ended_at || may_be_overtaken)
+            && may_repeat(
+                messages,
+                attempt,
+                first,
+                accepted_by(messages, other, first),
+            )
+    };
+    // The response to a direct send names a message of the queue, which must not vanish whichever body it has.
+    let is_accounted_for = |other: &Message<'_>, first: &Send<'_>| {
+        messages.is_published(send)
+            || (other.sends.iter()).any(|it| it.accepted.is_some() && may_have_same_id(it, send))
+            || is_delivered_with_id_of(other, send)
+            || may_have_left(messages, other, first, u64::MAX)
     };
     // A message that was delivered is no duplicate, unless it was purged before its retry.
     let reachable = messages.reachable_from(send.queue);
     let may_be_purged =
         |since| (reachable.iter()).any(|it| messages.may_be_purged(it, since, u64::MAX));
     (message.deliveries.iter()).all(|it| may_be_purged(it.call.invoked_at))
-        && attempts_at_queue(messages, message, send)
-            .any(|attempt| (messages.by_body.values()).any(|other| may_follow(attempt, other)))
+        && messages.sharing_id_with(send).any(|(other, first)| {
+            attempts_at_queue(messages, message, send).any(|it| may_follow(it, other, first))
+                && is_accounted_for(other, first)
+        })
 }
 
 /// The earliest time at which the deduplication window that `send` falls into can have begun.
 pub(super) fn window_start(messages: &Messages<'_>, send: &Send<'_>) -> u64 {
-    let originals = messages.by_body.values().flat_map(|message| {
-        message.sends.iter().filter(move |first| {
-            let ids = first.message_id().zip(send.message_id());
-            first.message.deduplication_id == send.message.deduplication_id
-                && ids.is_none_or(|(one, other)| one == other)
-                && may_repeat(messages, send, first, accepted_by(messages, message, first))
-        })
+    let candidates = || messages.sharing_id_with(send);
+    // A delivery tells the body of the original.
+    let delivered = candidates().find(|(message, _)| is_delivered_with_id_of(message, send));
+    let originals = candidates().filter(|(message, first)| {
+        delivered.is_none_or(|(_, it)| it.message.body == first.message.body)
+            && may_have_same_id(first, send)
+            && may_repeat(messages, send, first, accepted_by(messages, message, first))
     });
-    let starts = originals.map(|first| first.call.invoked_at);
+    let starts = originals.map(|(_, first)| first.call.invoked_at);
     starts.fold(send.call.invoked_at, u64::min)
+}
+
+fn may_have_same_id(one: &Send<'_>, other: &Send<'_>) -> bool {
+    let ids = one.message_id().zip(other.message_id());
+    ids.is_none_or(|(one, other)| one == other)
+}
+
+fn is_delivered_with_id_of(message: &Message<'_>, send: &Send<'_>) -> bool {
+    (message.deliveries.iter()).any(|it| send.message_id() == Some(&it.delivery.message_id))
 }
 
 /// The attempts that can have reached the queue for `send`: itself, and the publishes for which the topic may drop it.

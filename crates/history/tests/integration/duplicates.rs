@@ -231,3 +231,30 @@ fn duplicate_does_not_extend_the_deduplication_window() {
         assert_eq!(violated(&builder), broken, "{seconds} s");
     }
 }
+
+#[test]
+fn unanswered_send_of_another_body_excuses_a_send_only_if_it_arrives_with_its_message_id() {
+    for delivered_as in [Some("id"), Some("other"), None] {
+        let requests = |it: &mut HistoryBuilder| {
+            it.try_to_send_message("q", sent("another", "d"));
+            it.send_message("q", sent("m", "d"), "id", None);
+            if let Some(id) = delivered_as {
+                it.consume("q", "another", id, 1);
+            }
+        };
+        assert_eq!(loses(fifo(), requests), delivered_as != Some("id"));
+    }
+}
+
+#[test]
+fn old_unanswered_send_does_not_begin_the_window_of_another_body_that_is_delivered() {
+    let mut builder = HistoryBuilder::with("q", fifo());
+    builder.try_to_send_message("q", sent("old", "d"));
+    builder.wait(3_600_000);
+    for (body, id) in [("first", "id"), ("second", "new")] {
+        builder.send_message("q", sent(body, "d"), id, None);
+        builder.consume("q", body, id, 1);
+    }
+    builder.drained("q");
+    assert_eq!(violated(&builder), [Invariant::Deduplication]);
+}
