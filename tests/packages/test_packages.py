@@ -8,7 +8,6 @@ import re
 import shutil
 import subprocess
 import sys
-import tarfile
 
 import pytest
 from registry import Registry
@@ -61,8 +60,7 @@ def simulates(folder, *chroot):
 
 
 def test_the_tarballs_contain_working_programs_and_their_licenses(package, tmp_path):
-    with tarfile.open(package("*x86_64.tar.gz")) as archive:
-        archive.extractall(tmp_path, filter="data")
+    run("tar", "-x", "-C", tmp_path, "-f", package("*x86_64.tar.gz"))
     (folder,) = tmp_path.iterdir()
     sends(folder)
     names = {path.name for path in folder.rglob("*")}
@@ -70,8 +68,7 @@ def test_the_tarballs_contain_working_programs_and_their_licenses(package, tmp_p
     notices = (folder / "THIRD-PARTY.txt").read_text()
     assert "tokio 1." in notices and "openraft 0." in notices
     assert "turmoil" not in notices
-    with tarfile.open(package("*x86_64.tar.gz", of_simulator=True)) as archive:
-        archive.extractall(tmp_path, filter="data")
+    run("tar", "-x", "-C", tmp_path, "-f", package("*x86_64.tar.gz", of_simulator=True))
     simulates(folder)
     assert "turmoil 0." in (folder / "THIRD-PARTY-SIM.txt").read_text()
 
@@ -168,8 +165,7 @@ RESET = "ask /admin/reset -X POST\n"
 @pytest.fixture
 def container(package, tmp_path):
     """Starts the image, always with the same files, and returns what it and some requests print."""
-    with tarfile.open(package("*.image.tar.gz")) as archive:
-        archive.extractall(tmp_path, filter="data")
+    run("tar", "-x", "-C", tmp_path, "-f", package("*.image.tar.gz"))
     (image,) = json.loads((tmp_path / "manifest.json").read_text())
     assert image["RepoTags"][1] == "zonemq:latest"
     config = json.loads((tmp_path / image["Config"]).read_text())["config"]
