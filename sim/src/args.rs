@@ -264,6 +264,8 @@ pub(crate) enum GroupCheck {
     BadLink,
     /// A waiting receive at the regional address outlasts its node, and takes messages once
     ResumedReceives,
+    /// Such a receive from a spread queue takes no messages that its response leaves out
+    ResumedInPartitions,
     /// The regional router sends nothing to a restored copy of its cluster
     OtherCluster,
     /// A spread queue fills all nodes alike through one address

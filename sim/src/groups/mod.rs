@@ -79,6 +79,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::RoundTrips => round_trips::check(args.seed)?,
         GroupCheck::BadLink => bad_link::check(args.seed)?,
         GroupCheck::ResumedReceives => regional::check_resumed_receives(args.seed)?,
+        GroupCheck::ResumedInPartitions => regional::check_resumed_in_partitions(args.seed)?,
         GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
         GroupCheck::Balance => regional::check_balance(args.seed)?,
         GroupCheck::UpgradeOrder => upgrade_order::check(args.seed)?,

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::state::State;
+use zonemq_raft::GroupId;
 use zonemq_scenario::ClientAddress;
 
 use super::operator::{Operator, Pending, Request, sqs};
@@ -42,6 +43,24 @@ pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
         .and_then(|()| region.slow_commit().context("slow commit"))
         .and_then(|()| region.failover().context("failover"));
     Ok(region.operator.violations(result))
+}
+
+/// A receive from a spread queue that moves to another node succeeds only with all messages that it has taken.
+pub(super) fn check_resumed_in_partitions(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut violations = Vec::new();
+    for nodes_per_zone in [1, 2] {
+        let mut region = Region::start(Operator::in_three_zones(seed, nodes_per_zone, 4)?, None)?;
+        region.operator.spread(QUEUE)?;
+        let result = if nodes_per_zone == 1 {
+            (4..14)
+                .try_for_each(|step| region.overlap(SECOND * step / 20))
+                .context("overlap")
+        } else {
+            region.lost_partition().context("lost partition")
+        };
+        violations.extend(region.operator.violations(result));
+    }
+    Ok(violations)
 }
 
 /// A restored copy runs at one of the router's addresses, and gets no message.
@@ -222,6 +241,54 @@ impl Region {
         ensure!(
             (response["Messages"][0]["Body"] == "slow") != (rest == ["slow"]),
             "the receiver got {response}, and the queue has {rest:?}"
+        );
+        Ok(())
+    }
+
+    /// The router leaves a node that was isolated for a moment, and whose lease is still valid when messages arrive.
+    fn overlap(&mut self, isolated_for: Duration) -> anyhow::Result<()> {
+        const MESSAGES: usize = 4;
+        let (node, receiver) = (self.used_node()?, self.wait(20)?);
+        self.operator
+            .set_links(&[node], LinkRule::passing(Passage::Held));
+        self.operator.pass(isolated_for)?;
+        self.set_link(node, Passage::Held, Passage::Held);
+        self.operator
+            .set_links(&[node], LinkRule::passing(Passage::Open));
+        self.operator.pass(SECOND / 3)?;
+        let hosts: Vec<HostIndex> = self.operator.cluster.indexes().collect();
+        let sends: [Pending; MESSAGES] = std::array::from_fn(|at| {
+            let send = sqs("SendMessage", QUEUE, json!({"MessageBody": "m"}));
+            self.operator.begin(hosts[at % hosts.len()], send)
+        });
+        for send in sends {
+            self.operator.finish(send)??;
+        }
+        self.expect(receiver, "m")?;
+        self.set_link(node, Passage::Open, Passage::Open);
+        let rest = self.operator.receive_all(QUEUE)?.len();
+        ensure!(
+            rest == MESSAGES - 1,
+            "one of {MESSAGES} messages was received, and {rest} are left"
+        );
+        Ok(())
+    }
+
+    /// The next node cannot know whether the first one has reached a partition.
+    fn lost_partition(&mut self) -> anyhow::Result<()> {
+        let node = self.used_node()?;
+        let mut voters = self.operator.hosts_of(GroupId(1));
+        voters.retain(|it| *it != node);
+        self.operator.kill(&voters[..2]);
+        self.operator.pass(4 * SECOND)?;
+        let receiver = self.wait(20)?;
+        self.set_link(node, Passage::Held, Passage::Held);
+        let response = self.operator.finish(receiver)?;
+        ensure!(
+            response
+                .as_ref()
+                .is_err_and(|it| it.to_string().contains("cannot tell")),
+            "the receiver got {response:?}"
         );
         Ok(())
     }

@@ -143,6 +143,7 @@ fn scripted_checks_of_groups_pass() {
         "slow-zone",
         "bad-link",
         "resumed-receives",
+        "resumed-in-partitions",
         "other-cluster",
         "balance",
         "upgrade-order",

@@ -1,7 +1,7 @@
 //! The header in which a router tells a node who has called it.
 //!
 //! ```text
-//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [WAITED]]] HMAC
+//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [WAITED OVERLAP]]] HMAC
 //! ```
 //!
 //! Times are in milliseconds. Release 0.3 neither sends nor reads the words in brackets.
@@ -63,6 +63,7 @@ impl Caller {
         };
         let mut claim = format!("{} {transport} {}", self.address, self.port);
         let receive = self.grant.and(self.receive);
+        let resumed = receive.and_then(|it| Some([it.waited?, it.overlap]));
         let numbers = (self
             .grant
             .into_iter()
@@ -72,7 +73,7 @@ impl Caller {
                 .into_iter()
                 .flat_map(|it| [it.id.session.0, it.id.sequence]),
         )
-        .chain(receive.and_then(|it| it.waited).map(millis));
+        .chain(resumed.into_iter().flatten().map(millis));
         for number in numbers {
             // Writing to a string cannot fail.
             let _ = write!(claim, " {number}");
@@ -111,7 +112,12 @@ impl Caller {
                 sequence: number()?,
             };
             let waited = number().map(Duration::from_millis);
-            id.is_resumable().then_some(Resumable { id, waited })
+            let overlap = Duration::from_millis(number().unwrap_or(0));
+            id.is_resumable().then_some(Resumable {
+                id,
+                waited,
+                overlap,
+            })
         });
         Some(Caller {
             address,

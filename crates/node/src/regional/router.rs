@@ -277,7 +277,7 @@ impl Forwarder {
             is_resumable.then(|| self.receives.begin_alone()),
             Instant::now(),
         );
-        let mut waited = None;
+        let (mut waited, mut overlaps_until) = (None, began);
         loop {
             let caller = Caller {
                 address,
@@ -287,6 +287,7 @@ impl Forwarder {
                 receive: ticket.as_ref().map(|it| Resumable {
                     id: it.id().to_resumable(),
                     waited,
+                    overlap: overlaps_until.saturating_duration_since(Instant::now()),
                 }),
             };
             let why = match self
@@ -309,6 +310,9 @@ impl Forwarder {
             if !is_resumable || began.elapsed() > LONGEST_RECEIVE {
                 return Err(why);
             }
+            let grant = node.grant().or(caller.grant);
+            let valid_for = Duration::from_millis(grant.map_or(0, |it| it.valid_millis));
+            overlaps_until = overlaps_until.max(Instant::now() + valid_for);
             sleep(RESUME_PAUSE).await;
             let next = self
                 .connect(needed)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -80,8 +80,12 @@ impl<'r> Partitions<'r> {
         }
         match self.attempt_while_served(routes[0], command).await? {
             LeaderReply::NothingWithin(wait_time) => {
-                self.long_poll(command, since + Duration::from_secs(wait_time.0.into()))
-                    .await
+                let deadline = since + Duration::from_secs(wait_time.0.into());
+                if Resumable::is_resumed() && deadline <= Instant::now() {
+                    // Its earlier attempt may have asked no partition at all.
+                    return self.short_poll(command, &routes[1..]).await;
+                }
+                self.long_poll(command, deadline).await
             }
             reply if reply == LeaderReply::nothing() => {
                 self.short_poll(command, &routes[1..]).await
@@ -96,8 +100,12 @@ impl<'r> Partitions<'r> {
     }
 
     /// The partition from which a resumed receive has taken messages. Any request with its id gets the stored reply, and
-    /// follows an attempt that is on its way into the log. A partition that has been lost for a while is not asked.
+    /// follows an attempt that is on its way into the log. Fails if only a lost partition could tell.
     async fn find_stored_reply(self) -> Result<Option<&'r Route>, Unavailable> {
+        // The id does not keep two attempts from taking messages in different partitions.
+        if !is_injected(Bug::ResumedOvertakesAttempt) {
+            sleep(Resumable::overlap()).await;
+        }
         let question = &Command::GetQueueUrl {
             queue: self.queue.clone(),
         };
@@ -106,8 +114,14 @@ impl<'r> Partitions<'r> {
         };
         let replies = self.all().map(|route| async move {
             while !may_serve(route) {
-                if !route.is_new() || is_injected(Bug::ResumedOvertakesAttempt) {
+                if is_injected(Bug::ResumedOvertakesAttempt) {
                     return Ok(None);
+                } else if !route.is_new() {
+                    return Err(Unavailable::because(&format!(
+                        "A node failed during this receive, and the partition of the queue in group {} cannot tell \
+                         whether it has handed out messages. The request may be sent again.",
+                        route.id.0
+                    )));
                 }
                 sleep(RETRY_PAUSE).await;
             }
@@ -116,7 +130,12 @@ impl<'r> Partitions<'r> {
                 .is_ok_and(|it| it.has_messages())
                 .then_some(route))
         });
-        Ok(try_join_all(replies).await?.into_iter().flatten().next())
+        let replies = join_all(replies).await.into_iter();
+        // A stored reply goes before an error.
+        replies
+            .filter_map(Result::transpose)
+            .min_by_key(Result::is_err)
+            .transpose()
     }
 
     /// A receive with an attempt id must go to the partition that has answered it before, if any has. Only one that has

@@ -10,6 +10,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::time::Seconds;
+use zonemq_raft::Lease;
 
 use crate::leader::protocol::LeaderRequest;
 
@@ -23,6 +24,8 @@ pub(crate) struct Resumable {
     pub(crate) id: RequestId,
     /// If another node has had it before: the time since it began there.
     pub(crate) waited: Option<Duration>,
+    /// For so long, the lease of an earlier attempt may still be valid.
+    pub(crate) overlap: Duration,
 }
 
 impl Resumable {
@@ -41,6 +44,11 @@ impl Resumable {
     /// Whether another node has had the running request before.
     pub(super) fn is_resumed() -> bool {
         Resumable::current().is_some_and(|it| it.waited.is_some())
+    }
+
+    /// How long an earlier attempt of the running request may still take messages, if that has just arrived here.
+    pub(super) fn overlap() -> Duration {
+        Resumable::current().map_or(Duration::ZERO, |it| it.overlap.min(Lease::LIMIT))
     }
 
     /// When the running request has begun, if it has just arrived here.
