@@ -195,12 +195,14 @@ pub struct RequestId {
 
 impl RequestId {
     const RESUMABLE: u64 = 1 << 62;
+    /// So many consecutive ids belong to one [resumable](Self::to_resumable) receive.
+    pub const PER_RESUMABLE: u64 = 1 << 16;
 
-    /// The id of a receive that can move from node to node. The next 65,535 numbers belong to it as well.
+    /// The first id of a receive that can move from node to node.
     #[must_use]
     pub fn to_resumable(self) -> RequestId {
         RequestId {
-            sequence: RequestId::RESUMABLE | self.sequence << 16,
+            sequence: RequestId::RESUMABLE | (self.sequence * RequestId::PER_RESUMABLE),
             ..self
         }
     }

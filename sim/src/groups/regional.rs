@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
+use zonemq_raft::timing::millis;
 use zonemq_scenario::ClientAddress;
 
 use super::operator::{Operator, Pending, Request, sqs};
@@ -19,6 +20,8 @@ use crate::world::SimRandom;
 
 const SECOND: Duration = Duration::from_secs(1);
 const QUEUE: &str = "q";
+/// As many as there are partitions.
+const MESSAGES: usize = 4;
 
 /// A cluster with one queue behind a router.
 struct Region {
@@ -55,6 +58,11 @@ pub(super) fn check_resumed_in_partitions(seed: u64) -> anyhow::Result<Vec<Strin
             (4..14)
                 .try_for_each(|step| region.overlap(SECOND * step / 20))
                 .context("overlap")
+                .and_then(|()| {
+                    (10..15)
+                        .try_for_each(|step| region.slow_link(SECOND * step / 10))
+                        .context("slow link")
+                })
         } else {
             region.lost_partition().context("lost partition")
         };
@@ -247,7 +255,6 @@ impl Region {
 
     /// The router leaves a node that was isolated for a moment, and whose lease is still valid when messages arrive.
     fn overlap(&mut self, isolated_for: Duration) -> anyhow::Result<()> {
-        const MESSAGES: usize = 4;
         let (node, receiver) = (self.used_node()?, self.wait(20)?);
         self.operator
             .set_links(&[node], LinkRule::passing(Passage::Held));
@@ -257,6 +264,45 @@ impl Region {
             .set_links(&[node], LinkRule::passing(Passage::Open));
         self.operator.pass(SECOND / 3)?;
         let hosts: Vec<HostIndex> = self.operator.cluster.indexes().collect();
+        self.send_to_partitions(&hosts)?;
+        self.expect(receiver, "m")?;
+        self.expect_rest(node)
+    }
+
+    /// The first attempt is still on a slow link, and so has a long lease, when the next one takes a message.
+    fn slow_link(&mut self, latency: Duration) -> anyhow::Result<()> {
+        let node = self.used_node()?;
+        let others = self.operator.cluster.others(node);
+        for other in &others {
+            self.set_link(*other, Passage::Held, Passage::Held);
+        }
+        let slow = LinkRule {
+            latency_millis: millis(latency),
+            ..LinkRule::default()
+        };
+        self.operator.set_links(&[node], slow);
+        self.operator.pass(10 * SECOND)?;
+        let receiver = self.wait(20)?;
+        self.operator.pass(5 * SECOND)?;
+        self.send_to_partitions(&others)?;
+        // The node hears of the messages just before its lease ends.
+        self.operator
+            .pass(latency.saturating_sub(SECOND * 3 / 10))?;
+        self.set_link(node, Passage::Held, Passage::Held);
+        for other in others {
+            self.set_link(other, Passage::Open, Passage::Open);
+        }
+        let response = self.operator.finish(receiver)??;
+        ensure!(
+            response["Messages"][0]["Body"] == "m",
+            "the receiver got {response}"
+        );
+        self.operator.pass(5 * SECOND)?;
+        self.operator.set_links(&[node], LinkRule::default());
+        self.expect_rest(node)
+    }
+
+    fn send_to_partitions(&mut self, hosts: &[HostIndex]) -> anyhow::Result<()> {
         let sends: [Pending; MESSAGES] = std::array::from_fn(|at| {
             let send = sqs("SendMessage", QUEUE, json!({"MessageBody": "m"}));
             self.operator.begin(hosts[at % hosts.len()], send)
@@ -264,7 +310,11 @@ impl Region {
         for send in sends {
             self.operator.finish(send)??;
         }
-        self.expect(receiver, "m")?;
+        Ok(())
+    }
+
+    /// Lets the router reach this node again. One of those messages must have been taken.
+    fn expect_rest(&mut self, node: HostIndex) -> anyhow::Result<()> {
         self.set_link(node, Passage::Open, Passage::Open);
         let rest = self.operator.receive_all(QUEUE)?.len();
         ensure!(

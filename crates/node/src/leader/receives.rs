@@ -387,14 +387,11 @@ impl LeaderService {
         })
     }
 
-    /// All attempts of a [resumable](RequestId::is_resumable) receive come with its first id. This skips the ids whose
-    /// stored replies have no messages, and would be repeated for ever.
+    /// An attempt of a [resumable](RequestId::is_resumable) receive always comes with its first id. This skips the ids
+    /// under which it has found nothing, since those replies would be repeated for ever.
     pub(super) async fn choose_id(&self, request: &mut Request) -> Result<(), ProposeError> {
         self.ensure_current().await?;
-        while self
-            .group
-            .read(|state| state.has_reply_without_messages(request.id))
-        {
+        while self.group.read(|state| state.has_found_nothing(request.id)) {
             request.id.sequence += 1;
         }
         Ok(())

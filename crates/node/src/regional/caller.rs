@@ -1,7 +1,7 @@
 //! The header in which a router tells a node who has called it.
 //!
 //! ```text
-//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [WAITED OVERLAP]]] HMAC
+//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [MOVES WAITED]]] HMAC
 //! ```
 //!
 //! Times are in milliseconds. Release 0.3 neither sends nor reads the words in brackets.
@@ -63,7 +63,7 @@ impl Caller {
         };
         let mut claim = format!("{} {transport} {}", self.address, self.port);
         let receive = self.grant.and(self.receive);
-        let resumed = receive.and_then(|it| Some([it.waited?, it.overlap]));
+        let moved = receive.filter(|it| it.moves > 0);
         let numbers = (self
             .grant
             .into_iter()
@@ -73,7 +73,11 @@ impl Caller {
                 .into_iter()
                 .flat_map(|it| [it.id.session.0, it.id.sequence]),
         )
-        .chain(resumed.into_iter().flatten().map(millis));
+        .chain(
+            moved
+                .into_iter()
+                .flat_map(|it| [it.moves, millis(it.waited)]),
+        );
         for number in numbers {
             // Writing to a string cannot fail.
             let _ = write!(claim, " {number}");
@@ -111,12 +115,12 @@ impl Caller {
                 session: SessionId(session),
                 sequence: number()?,
             };
-            let waited = number().map(Duration::from_millis);
-            let overlap = Duration::from_millis(number().unwrap_or(0));
-            id.is_resumable().then_some(Resumable {
+            let moves = number().unwrap_or(0);
+            let waited = Duration::from_millis(number().unwrap_or(0));
+            (id.is_resumable() && moves <= Resumable::MAX_MOVES).then_some(Resumable {
                 id,
+                moves,
                 waited,
-                overlap,
             })
         });
         Some(Caller {

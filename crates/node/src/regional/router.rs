@@ -277,7 +277,7 @@ impl Forwarder {
             is_resumable.then(|| self.receives.begin_alone()),
             Instant::now(),
         );
-        let (mut waited, mut overlaps_until) = (None, began);
+        let (mut moves, mut waited) = (0, Duration::ZERO);
         loop {
             let caller = Caller {
                 address,
@@ -286,8 +286,8 @@ impl Forwarder {
                 grant: node.grant(),
                 receive: ticket.as_ref().map(|it| Resumable {
                     id: it.id().to_resumable(),
+                    moves,
                     waited,
-                    overlap: overlaps_until.saturating_duration_since(Instant::now()),
                 }),
             };
             let why = match self
@@ -307,12 +307,9 @@ impl Forwarder {
                     node.address
                 ),
             };
-            if !is_resumable || began.elapsed() > LONGEST_RECEIVE {
+            if !is_resumable || began.elapsed() > LONGEST_RECEIVE || moves == Resumable::MAX_MOVES {
                 return Err(why);
             }
-            let grant = node.grant().or(caller.grant);
-            let valid_for = Duration::from_millis(grant.map_or(0, |it| it.valid_millis));
-            overlaps_until = overlaps_until.max(Instant::now() + valid_for);
             sleep(RESUME_PAUSE).await;
             let next = self
                 .connect(needed)
@@ -320,7 +317,7 @@ impl Forwarder {
                 .ok()
                 .filter(|(it, _)| it.grant().is_some());
             (node, connection) = next.ok_or(why)?;
-            waited = Some(began.elapsed());
+            (moves, waited) = (moves + 1, began.elapsed());
         }
     }
 

@@ -6,19 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
 use zonemq_raft::Lease;
 
 use super::partitions::{Partitions, done};
-use super::resumable::Resumable;
+use super::resumable::{Resumable, cannot_tell};
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -64,9 +62,9 @@ impl<'r> Partitions<'r> {
         since: Instant,
     ) -> Result<Reply, Unavailable> {
         if Resumable::is_resumed()
-            && let Some(route) = Box::pin(self.find_stored_reply()).await?
+            && let Some(reply) = Box::pin(self.reply_of_earlier_attempt(command)).await?
         {
-            return self.execute(route, command).await;
+            return Ok(reply);
         }
         let mut routes = self.in_turn();
         if matches!(
@@ -99,43 +97,33 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// The partition from which a resumed receive has taken messages. Any request with its id gets the stored reply, and
-    /// follows an attempt that is on its way into the log. Fails if only a lost partition could tell.
-    async fn find_stored_reply(self) -> Result<Option<&'r Route>, Unavailable> {
-        // The id does not keep two attempts from taking messages in different partitions.
-        if !is_injected(Bug::ResumedOvertakesAttempt) {
-            sleep(Resumable::overlap()).await;
-        }
-        let question = &Command::GetQueueUrl {
-            queue: self.queue.clone(),
-        };
+    /// The messages that a resumed receive has taken already. Fails if only a lost partition could tell.
+    async fn reply_of_earlier_attempt(
+        self,
+        command: &Command,
+    ) -> Result<Option<Reply>, Unavailable> {
         let may_serve = move |it: &Route| {
             it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it)
         };
-        let replies = self.all().map(|route| async move {
+        let execute = |route: &'r Route, fence| async move {
             while !may_serve(route) {
-                if is_injected(Bug::ResumedOvertakesAttempt) {
-                    return Ok(None);
-                } else if !route.is_new() {
-                    return Err(Unavailable::because(&format!(
-                        "A node failed during this receive, and the partition of the queue in group {} cannot tell \
-                         whether it has handed out messages. The request may be sent again.",
-                        route.id.0
-                    )));
+                if !route.is_new() {
+                    return Err(cannot_tell(route));
                 }
                 sleep(RETRY_PAUSE).await;
             }
-            let reply = self.attempt_while_served(route, question).await?;
-            Ok(done(reply)?
-                .is_ok_and(|it| it.has_messages())
-                .then_some(route))
-        });
-        let replies = join_all(replies).await.into_iter();
-        // A stored reply goes before an error.
-        replies
-            .filter_map(Result::transpose)
-            .min_by_key(Result::is_err)
-            .transpose()
+            // The caller needs no permission to delete.
+            let own = Partitions { by: None, ..self };
+            done(own.attempt_while_served(route, &fence).await?)
+        };
+        let routes: Vec<&Route> = self.all().collect();
+        let Some((attempt, route)) = Resumable::fence_earlier(self.queue, &routes, execute).await?
+        else {
+            return Ok(None);
+        };
+        Resumable::scope(Some(attempt), self.execute(route, command))
+            .await
+            .map(Some)
     }
 
     /// A receive with an attempt id must go to the partition that has answered it before, if any has. Only one that has

@@ -1,17 +1,21 @@
 //! A waiting receive that the regional router can move to another node.
 //!
-//! The router gives it one request id for all nodes and all groups. If it has taken messages whose response was lost, the
-//! next node finds the stored reply under that id, and takes no others.
+//! Each attempt has one request id for all groups. Before it takes messages, it fences the earlier attempts: it commits
+//! an empty delete under each of their ids, in each partition. A group executes an id only once. So either the fence gets
+//! the stored reply with the messages of that attempt, or that attempt can take none any more, however late it arrives.
 
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::command::Command;
-use zonemq_queue::ids::RequestId;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::time::Seconds;
-use zonemq_raft::Lease;
 
+use super::route::Route;
+use super::router::Unavailable;
 use crate::leader::protocol::LeaderRequest;
 
 tokio::task_local! {
@@ -21,14 +25,19 @@ tokio::task_local! {
 /// What the router tells a node about a receive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Resumable {
+    /// That of its first attempt.
     pub(crate) id: RequestId,
-    /// If another node has had it before: the time since it began there.
-    pub(crate) waited: Option<Duration>,
-    /// For so long, the lease of an earlier attempt may still be valid.
-    pub(crate) overlap: Duration,
+    /// The number of earlier attempts.
+    pub(crate) moves: u64,
+    /// The time since the first attempt began.
+    pub(crate) waited: Duration,
 }
 
 impl Resumable {
+    /// The leader uses the next one after each stored reply without messages.
+    const IDS_PER_ATTEMPT: u64 = 2_048;
+    pub(crate) const MAX_MOVES: u64 = RequestId::PER_RESUMABLE / Resumable::IDS_PER_ATTEMPT - 1;
+
     /// Runs a request. All its receives that may wait count as one.
     pub(crate) fn scope<F: Future>(
         receive: Option<Resumable>,
@@ -43,36 +52,83 @@ impl Resumable {
 
     /// Whether another node has had the running request before.
     pub(super) fn is_resumed() -> bool {
-        Resumable::current().is_some_and(|it| it.waited.is_some())
-    }
-
-    /// How long an earlier attempt of the running request may still take messages, if that has just arrived here.
-    pub(super) fn overlap() -> Duration {
-        Resumable::current().map_or(Duration::ZERO, |it| it.overlap.min(Lease::LIMIT))
+        Resumable::current().is_some_and(|it| it.moves > 0)
     }
 
     /// When the running request has begun, if it has just arrived here.
     pub(super) fn start() -> Instant {
-        let (now, waited) = (
-            Instant::now(),
-            Resumable::current().and_then(|it| it.waited),
-        );
+        let (now, waited) = (Instant::now(), Resumable::current().map(|it| it.waited));
         waited.and_then(|it| now.checked_sub(it)).unwrap_or(now)
     }
 
-    /// Gives the router's id to an attempt of the running receive, or to its question to a partition.
+    /// Fences the earlier attempts of the running receive in these groups, by commands that `execute` commits. Returns
+    /// the attempt that has taken messages, and where. Fails if it finds none, and a group cannot tell.
+    pub(super) async fn fence_earlier<'r, F: Future<Output = Result<Reply, Unavailable>>>(
+        queue: &QueueKey,
+        routes: &[&'r Route],
+        execute: impl Fn(&'r Route, Command) -> F,
+    ) -> Result<Option<(Resumable, &'r Route)>, Unavailable> {
+        let execute = &execute;
+        let fence = |attempt, route| async move {
+            loop {
+                let (queue, handles) = (queue.clone(), Vec::new());
+                let command = Command::DeleteMessages { queue, handles };
+                match Resumable::scope(Some(attempt), execute(route, command)).await? {
+                    Ok(it) if it.has_messages() => return Ok(Some((attempt, route))),
+                    Ok(it) if it.is_fence() => return Ok(None),
+                    // The attempt was faster, found nothing, and may go on with its next id.
+                    Ok(_) | Err(CommandError::OverLimit) => {}
+                    // The receive itself gets this reply next.
+                    Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory) => {
+                        return Ok(None);
+                    }
+                    Err(_) => return Err(cannot_tell(route)),
+                }
+            }
+        };
+        let mut fences = FuturesUnordered::new();
+        if let Some(current) = Resumable::current()
+            && !is_injected(Bug::ResumedOvertakesAttempt)
+        {
+            for moves in 0..current.moves {
+                for route in routes {
+                    fences.push(fence(Resumable { moves, ..current }, *route));
+                }
+            }
+        }
+        let mut result = Ok(None);
+        while let Some(found) = fences.next().await {
+            match found {
+                Ok(Some(_)) => return found,
+                Ok(None) => {}
+                Err(_) => result = found,
+            }
+        }
+        result
+    }
+
+    /// Gives the id of the running attempt to its receive, or to its fence.
     pub(super) fn identify(attempt: &mut LeaderRequest) {
-        let is_for_partition = matches!(attempt, LeaderRequest::ToPartition(..));
-        if let Some(Resumable { id, .. }) = Resumable::current()
+        if let Some(Resumable { id, moves, .. }) = Resumable::current()
             && let Some(request) = attempt.proposal_mut()
-            && match request.command {
-                Command::ReceiveMessages { wait_time, .. } => wait_time != Some(Seconds(0)),
-                Command::GetQueueUrl { .. } => is_for_partition,
+            && match &request.command {
+                Command::ReceiveMessages { wait_time, .. } => *wait_time != Some(Seconds(0)),
+                Command::DeleteMessages { handles, .. } => handles.is_empty(),
                 _ => false,
             }
             && !is_injected(Bug::ResumedUnderANewId)
         {
             (request.id, request.finished_below) = (id, id.sequence);
+            request.id.sequence += moves * Resumable::IDS_PER_ATTEMPT;
         }
     }
+}
+
+/// The error if an earlier attempt cannot be fenced in this group.
+pub(super) fn cannot_tell(route: &Route) -> Unavailable {
+    Unavailable::because(&format!(
+        "A node failed during this receive, and group {} cannot tell whether it has handed out messages. The request \
+         may be sent again.",
+        route.id.0
+    ))
 }

@@ -143,7 +143,10 @@ impl Router {
         // A receive can take any number of attempts, each with a request timeout of its own.
         tokio::select! {
             biased;
-            reply = receive => reply,
+            reply = receive => match reply {
+                Ok(Ok(it)) if it.is_fence() => Err(Unavailable::because("This receive has moved to another node.")),
+                reply => reply,
+            },
             () = self.until_overdue(queue, *wait_time) => Err(Unavailable::because(
                 "The receive did not finish within its wait time and the request timeout. Messages that it may have \
                  received become visible again after their visibility timeout. Try again.",
@@ -271,17 +274,24 @@ impl Router {
         let since = Resumable::start();
         if let Command::ReceiveMessages { queue, .. } = command
             && Resumable::is_resumed()
-            && !is_injected(Bug::ResumedOvertakesAttempt)
         {
-            // Its earlier attempt may be on its way into the log, and take messages. This entry follows it.
-            let question = Command::GetQueueUrl {
-                queue: queue.clone(),
+            let session = &route.session;
+            let execute = |route, fence| async move {
+                let routed = RoutedRequest::Execute(&fence, None, session.begin());
+                self.until_done(route, &routed).await
             };
-            let routed = RoutedRequest::Execute(&question, None, route.session.begin());
-            let _ = Unavailable::if_throttled(Box::pin(self.until_done(route, &routed)).await?)?;
+            if let Some((attempt, _)) =
+                Box::pin(Resumable::fence_earlier(queue, &[route], execute)).await?
+            {
+                let routed = RoutedRequest::Execute(command, requester, session.begin());
+                return Box::pin(Resumable::scope(
+                    Some(attempt),
+                    self.until_done(route, &routed),
+                ))
+                .await;
+            }
         }
-        // A resumed receive may have a stored reply.
-        let mut waits = !Resumable::is_resumed() && should_wait_first(route, command, requester);
+        let mut waits = should_wait_first(route, command, requester);
         if waits {
             self.groups.of_cluster().admission.admitted().await;
         }

@@ -105,6 +105,15 @@ impl<C> Outcome<C> {
         }
     }
 
+    /// Whether it is that of a delete without handles, whose only effect is to use up its request id.
+    pub fn is_fence(&self) -> bool {
+        match self {
+            Outcome::Each(results) => results.is_empty(),
+            Outcome::Sending(sending) => sending.outcome.is_fence(),
+            _ => false,
+        }
+    }
+
     /// Whether it is that of a receive that has taken messages.
     pub fn has_messages(&self) -> bool {
         match self {

@@ -3,7 +3,6 @@
 use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
-use crate::command::Outcome;
 use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, RequestId, TopicKey, partition_of};
 use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
@@ -131,11 +130,13 @@ impl State {
         self.sessions.has_reply(id)
     }
 
-    /// Whether that reply is an error, or has no received message.
-    pub fn has_reply_without_messages(&self, id: RequestId) -> bool {
-        self.sessions
-            .reply(id)
-            .is_some_and(|reply| !reply.as_ref().is_ok_and(Outcome::has_messages))
+    /// Whether that reply is an error, or that of a receive without messages.
+    pub fn has_found_nothing(&self, id: RequestId) -> bool {
+        self.sessions.reply(id).is_some_and(|reply| {
+            !reply
+                .as_ref()
+                .is_ok_and(|it| it.has_messages() || it.is_fence())
+        })
     }
 
     /// The queues that are subscribed to a topic, whatever their filters and groups.
