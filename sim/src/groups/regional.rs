@@ -42,7 +42,8 @@ pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     let result = result
         .and_then(|()| region.lost_response().context("lost response"))
-        .and_then(|()| region.lost_reset().context("lost reset"))
+        .and_then(|()| region.lost_reset(SECOND).context("lost reset after a move"))
+        .and_then(|()| region.lost_reset(SECOND / 10).context("lost reset"))
         .and_then(|()| region.slow_commit().context("slow commit"))
         .and_then(|()| region.failover().context("failover"));
     Ok(region.operator.violations(result))
@@ -211,12 +212,13 @@ impl Region {
         Ok(())
     }
 
-    /// The first node never learns that its receiver has moved, and has then hung up.
-    fn lost_reset(&mut self) -> anyhow::Result<()> {
+    /// The first node never learns that its receiver has hung up. Unless that has moved before, only its lease stops it.
+    fn lost_reset(&mut self, hangs_up_after: Duration) -> anyhow::Result<()> {
         let (node, receiver) = (self.used_node()?, self.wait(20)?);
         self.set_link(node, Passage::Held, Passage::Held);
-        self.operator.pass(SECOND)?;
+        self.operator.pass(hangs_up_after)?;
         drop(receiver);
+        self.operator.pass(SECOND)?;
         self.set_link(node, Passage::Open, Passage::Open);
         self.operator.pass(SECOND)?;
         let next = self.wait(20)?;

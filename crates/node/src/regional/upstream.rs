@@ -133,7 +133,12 @@ impl Upstream {
 
     /// Returns whether this is news. Only then are waiting requests woken.
     pub(super) fn set_left(&self, reach: Option<Reach>) -> bool {
-        (self.left).send_if_modified(|left| std::mem::replace(left, reach) != reach)
+        let is_news = (self.left).send_if_modified(|left| std::mem::replace(left, reach) != reach);
+        if is_news && reach == Some(Reach::Nowhere) {
+            // The node may have missed that a receiver has hung up: nobody repeats a reset.
+            self.lease.send_modify(|it| *it = it.wrapping_add(1));
+        }
+        is_news
     }
 
     /// Resolves when the node is left, and has less than the reach that a request needs.
