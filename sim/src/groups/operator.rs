@@ -168,12 +168,14 @@ impl Operator {
 
     /// A name that belongs to this group, for a queue or a topic.
     pub(super) fn name_in(&self, group: GroupId) -> anyhow::Result<String> {
-        let is_there = |name: &String| {
-            let key = QueueKey::of_arn(&arn("sqs", name));
-            key.is_some_and(|key| self.directory.group_of_queue(&key).0 == group.0)
-        };
+        let is_there = |name: &String| self.is_home(group, name);
         let mut names = (0..1_000).map(|number| format!("name-{number}"));
         names.find(is_there).context("no name belongs to the group")
+    }
+
+    pub(super) fn is_home(&self, group: GroupId, queue: &str) -> bool {
+        let key = QueueKey::of_arn(&arn("sqs", queue));
+        key.is_some_and(|key| self.directory.group_of_queue(&key).0 == group.0)
     }
 
     /// The groups that hold queues.

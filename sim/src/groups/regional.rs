@@ -13,7 +13,7 @@ use zonemq_raft::GroupId;
 use zonemq_raft::timing::millis;
 use zonemq_scenario::ClientAddress;
 
-use super::operator::{Operator, Pending, Request, sqs};
+use super::operator::{Operator, Pending, Request, arn, sqs};
 use crate::cluster::{Copy, HostIndex, Source};
 use crate::script::Scripted;
 use crate::world::SimRandom;
@@ -46,7 +46,12 @@ pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
         .and_then(|()| region.lost_reset(SECOND / 10).context("lost reset"))
         .and_then(|()| region.slow_commit().context("slow commit"))
         .and_then(|()| region.failover().context("failover"));
-    Ok(region.operator.violations(result))
+    let mut violations = region.operator.violations(result);
+    drop(region);
+    let mut region = Region::start(Operator::in_three_zones(seed, 2, 2)?, None)?;
+    let result = region.pending_dead_letter().context("pending dead letter");
+    violations.extend(region.operator.violations(result));
+    Ok(violations)
 }
 
 /// A receive from a spread queue that moves to another node succeeds only with all messages that it has taken.
@@ -343,6 +348,31 @@ impl Region {
             "the receiver got {response:?}"
         );
         Ok(())
+    }
+
+    /// The first attempt has taken a message, and waits for a dead letter to arrive in a group that is down.
+    fn pending_dead_letter(&mut self) -> anyhow::Result<()> {
+        let (node, operator) = (self.used_node()?, &mut self.operator);
+        let other = GroupId(if operator.is_home(GroupId(1), QUEUE) {
+            2
+        } else {
+            1
+        });
+        let dead = operator.name_in(other)?;
+        operator.create_queue(&dead, &json!({}))?;
+        let policy = json!({"deadLetterTargetArn": arn("sqs", &dead), "maxReceiveCount": 1});
+        let attributes = json!({"Attributes": {"RedrivePolicy": policy.to_string()}});
+        self.sqs("SetQueueAttributes", attributes)?;
+        self.send_directly("poison")?;
+        self.sqs("ReceiveMessage", json!({"VisibilityTimeout": 0}))?;
+        self.send_directly("good")?;
+        let mut voters = self.operator.hosts_of(other);
+        voters.retain(|it| *it != node);
+        self.operator.kill(&voters[..2]);
+        // The request uses an idle connection.
+        self.set_link(node, Passage::Open, Passage::Held);
+        let receiver = self.wait(20)?;
+        self.expect(receiver, "good")
     }
 
     fn failover(&mut self) -> anyhow::Result<()> {

@@ -123,7 +123,7 @@ impl MessageCounters {
                 let timeout = visibility_timeout.or_else(|| default_timeout(queue));
                 (queue, Handles::Received(timeout.unwrap_or(Seconds(0))))
             }
-            // The fence of a resumed receive has no handles, and can get the reply of that receive.
+            // The fence of a resumed receive has no handles, and is no request of a client.
             Command::DeleteMessages { queue, handles } if !handles.is_empty() => {
                 let keys = handles.iter().map(|handle| handle.message);
                 (queue, Handles::Deleted(keys.collect()))

@@ -397,6 +397,21 @@ impl LeaderService {
         Ok(())
     }
 
+    /// Commits the fence for an attempt of a resumable receive. The reply is `Exists` if that has taken messages. It
+    /// neither reads their bodies, nor waits for the dead letters of that attempt.
+    pub(super) async fn fence(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
+        let reply = self.group.propose_unread(request).await?;
+        Ok(LeaderReply::Done(reply.map(|outcome| {
+            if outcome.has_messages() {
+                Outcome::Exists
+            } else if outcome.is_fence() {
+                Outcome::Each(Vec::new())
+            } else {
+                Outcome::Received(Vec::new())
+            }
+        })))
+    }
+
     pub(super) fn has_reply(&self, id: RequestId) -> bool {
         self.group.read(|state| state.has_reply(id))
     }

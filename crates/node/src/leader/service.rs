@@ -329,6 +329,9 @@ impl LeaderService {
             Command::Publish { .. } => Box::pin(self.publish(request)).await,
             // Boxed, so that the future of a send is smaller than that of a receive.
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
+            Command::DeleteMessages { .. } if request.id.is_resumable() => {
+                Box::pin(self.fence(request)).await
+            }
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
                 let queue = request.command.queue().cloned();

@@ -1,7 +1,7 @@
 //! A waiting receive that the regional router can move to another node.
 //!
 //! Each attempt has one request id for all groups. Before it takes messages, it fences the earlier attempts: it commits
-//! an empty delete under each of their ids, in each partition. A group executes an id only once. So either the fence gets
+//! an empty delete under each of their ids, in each partition. A group executes an id only once. So either the fence finds
 //! the stored reply with the messages of that attempt, or that attempt can take none any more, however late it arrives.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::time::Seconds;
 
@@ -74,7 +74,7 @@ impl Resumable {
                 let (queue, handles) = (queue.clone(), Vec::new());
                 let command = Command::DeleteMessages { queue, handles };
                 match Resumable::scope(Some(attempt), execute(route, command)).await? {
-                    Ok(it) if it.has_messages() => return Ok(Some((attempt, route))),
+                    Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
                     Ok(it) if it.is_fence() => return Ok(None),
                     // The attempt was faster, found nothing, and may go on with its next id.
                     Ok(_) | Err(CommandError::OverLimit) => {}
