@@ -18,6 +18,9 @@ use super::route::Route;
 use super::router::Unavailable;
 use crate::leader::protocol::LeaderRequest;
 
+/// For one attempt and one group. A leader of release 0.3 repeats a reply without messages for ever.
+const MAX_FENCES: usize = 8;
+
 tokio::task_local! {
     static CURRENT: Option<Resumable>;
 }
@@ -70,11 +73,13 @@ impl Resumable {
     ) -> Result<Option<(Resumable, &'r Route)>, Unavailable> {
         let execute = &execute;
         let fence = |attempt, route| async move {
-            loop {
+            for _ in 0..MAX_FENCES {
                 let (queue, handles) = (queue.clone(), Vec::new());
                 let command = Command::DeleteMessages { queue, handles };
                 match Resumable::scope(Some(attempt), execute(route, command)).await? {
                     Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
+                    // A leader of release 0.3 returns the stored reply itself.
+                    Ok(it) if it.has_messages() => return Ok(Some((attempt, route))),
                     Ok(it) if it.is_fence() => return Ok(None),
                     // The attempt was faster, found nothing, and may go on with its next id.
                     Ok(_) | Err(CommandError::OverLimit) => {}
@@ -82,9 +87,10 @@ impl Resumable {
                     Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory) => {
                         return Ok(None);
                     }
-                    Err(_) => return Err(cannot_tell(route)),
+                    Err(_) => break,
                 }
             }
+            Err(cannot_tell(route))
         };
         let mut fences = FuturesUnordered::new();
         if let Some(current) = Resumable::current()
