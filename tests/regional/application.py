@@ -4,6 +4,7 @@ Prints a line for each acknowledged send, and then JSON. `application.js` does t
 """
 
 import json
+import os
 import sys
 import threading
 import time
@@ -35,7 +36,8 @@ def send():
         body = str(len(pauses))
         if attempt(sqs.send_message, MessageBody=body):
             sent.add(body)
-            print("sent", flush=True)
+            # One write, even if Python is unbuffered: the test discards output at any moment.
+            os.write(sys.stdout.fileno(), b"sent\n")
         pauses.append(sum(attempts))
         attempts.clear()
     has_sent_all.set()
