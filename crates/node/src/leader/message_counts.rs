@@ -123,8 +123,7 @@ impl MessageCounters {
                 let timeout = visibility_timeout.or_else(|| default_timeout(queue));
                 (queue, Handles::Received(timeout.unwrap_or(Seconds(0))))
             }
-            // The fence of a resumed receive has no handles, and is no request of a client.
-            Command::DeleteMessages { queue, handles } if !handles.is_empty() => {
+            Command::DeleteMessages { queue, handles } => {
                 let keys = handles.iter().map(|handle| handle.message);
                 (queue, Handles::Deleted(keys.collect()))
             }

@@ -16,7 +16,7 @@ use zonemq_queue::time::Seconds;
 use zonemq_raft::Lease;
 
 use super::partitions::{Partitions, done};
-use super::resumable::{Resumable, cannot_tell};
+use super::resumable::{NotFenced, Resumable};
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -108,7 +108,7 @@ impl<'r> Partitions<'r> {
         let execute = |route: &'r Route, fence| async move {
             while !may_serve(route) {
                 if !route.is_new() {
-                    return Err(cannot_tell(route));
+                    return Err(Unavailable::from(NotFenced(route.id.0)));
                 }
                 sleep(RETRY_PAUSE).await;
             }
@@ -137,7 +137,7 @@ impl<'r> Partitions<'r> {
         let checks = all.iter().enumerate().map(|(at, route)| async move {
             tokio::select! {
                 biased;
-                known = self.router.check(route, command, None) => Ok((known? == Ok(Outcome::Exists)).then_some(at)),
+                known = self.router.check(route, command, None) => Ok::<_, Unavailable>((known? == Ok(Outcome::Exists)).then_some(at)),
                 () = self.router.groups.until_lost(route) => Ok(None),
             }
         });

@@ -15,7 +15,6 @@ use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::time::Seconds;
 
 use super::route::Route;
-use super::router::Unavailable;
 use crate::leader::protocol::LeaderRequest;
 
 /// For one attempt and one group. A leader of release 0.3 repeats a reply without messages for ever.
@@ -66,11 +65,15 @@ impl Resumable {
 
     /// Fences the earlier attempts of the running receive in these groups, by commands that `execute` commits. Returns
     /// the attempt that has taken messages, and where. Fails if it finds none, and a group cannot tell.
-    pub(super) async fn fence_earlier<'r, F: Future<Output = Result<Reply, Unavailable>>>(
+    pub(super) async fn fence_earlier<
+        'r,
+        E: From<NotFenced>,
+        F: Future<Output = Result<Reply, E>>,
+    >(
         queue: &QueueKey,
         routes: &[&'r Route],
         execute: impl Fn(&'r Route, Command) -> F,
-    ) -> Result<Option<(Resumable, &'r Route)>, Unavailable> {
+    ) -> Result<Option<(Resumable, &'r Route)>, E> {
         let execute = &execute;
         let fence = |attempt, route| async move {
             for _ in 0..MAX_FENCES {
@@ -90,7 +93,7 @@ impl Resumable {
                     Err(_) => break,
                 }
             }
-            Err(cannot_tell(route))
+            Err(E::from(NotFenced(route.id.0)))
         };
         let mut fences = FuturesUnordered::new();
         if let Some(current) = Resumable::current()
@@ -130,11 +133,10 @@ impl Resumable {
     }
 }
 
-/// The error if an earlier attempt cannot be fenced in this group.
-pub(super) fn cannot_tell(route: &Route) -> Unavailable {
-    Unavailable::because(&format!(
-        "A node failed during this receive, and group {} cannot tell whether it has handed out messages. The request \
-         may be sent again.",
-        route.id.0
-    ))
-}
+/// An earlier attempt cannot be fenced in this group.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "A node failed during this receive, and group {0} cannot tell whether it has handed out messages. The request may \
+     be sent again."
+)]
+pub(super) struct NotFenced(pub(super) u32);

@@ -18,7 +18,7 @@ use zonemq_raft::{Continuation, LogThrottle, Peers};
 use super::groups::Groups;
 use super::recovery_orders;
 use super::reports::Reports;
-use super::resumable::Resumable;
+use super::resumable::{NotFenced, Resumable};
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
 use crate::body_memory::BodyMemory;
@@ -46,6 +46,12 @@ pub(crate) struct Unavailable {
 impl From<Unavailable> for Refusal {
     fn from(error: Unavailable) -> Refusal {
         Refusal::unavailable(error)
+    }
+}
+
+impl From<NotFenced> for Unavailable {
+    fn from(error: NotFenced) -> Unavailable {
+        Unavailable::because(&error.to_string())
     }
 }
 
