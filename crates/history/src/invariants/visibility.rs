@@ -1,19 +1,18 @@
 //! A message is not delivered again during its visibility timeout.
 
 use super::{Report, clock_error, moment};
+use crate::history::Call;
 use crate::messages::{Delivered, Messages};
 use crate::verdict::Invariant;
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     for (body, message) in &messages.by_body {
-        for (index, first) in message.deliveries.iter().enumerate() {
-            // Sorted by start time: if any receives overlap, successive ones do.
-            let Some(second) = message.deliveries.get(index + 1) else {
-                break;
-            };
-            let is_shown =
-                |between| shown_by_an_older_handle(messages, &message.deliveries[..index], between);
-            if overlap(messages, first, second, is_shown) {
+        // The receipt handles of earlier deliveries remain valid in standard queues.
+        let mut older_changes = Vec::new();
+        // Sorted by start time: if any receives overlap, successive ones do.
+        for pair in message.deliveries.windows(2) {
+            let (first, second) = (&pair[0], &pair[1]);
+            if overlap(messages, first, second, &older_changes) {
                 report.add(
                     Invariant::VisibilityExclusivity,
                     second.call.ended_at,
@@ -30,6 +29,9 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                     ),
                 );
             }
+            if let Some(changes) = messages.changes.get(first.delivery.handle.as_str()) {
+                older_changes.extend_from_slice(changes);
+            }
         }
     }
 }
@@ -39,7 +41,7 @@ fn overlap(
     messages: &Messages<'_>,
     one: &Delivered<'_>,
     other: &Delivered<'_>,
-    is_shown: impl Fn([u64; 2]) -> bool,
+    older_changes: &[&Call],
 ) -> bool {
     if one.queue != other.queue || one.delivery.message_id != other.delivery.message_id {
         return false;
@@ -63,23 +65,9 @@ fn overlap(
         longest + advanced + clock_error(first.visibility_micros) >= first.visibility_micros
     };
     !is_touched
-        && !is_shown([earliest, latest])
         && !messages.may_be_purged(one.queue, earliest, latest)
         && !is_apart(one, other)
         && !is_apart(other, one)
-}
-
-/// Whether another client may have changed the visibility timeout in this time with the receipt handle of an earlier
-/// delivery, which remains valid in standard queues.
-fn shown_by_an_older_handle(
-    messages: &Messages<'_>,
-    older: &[Delivered<'_>],
-    [earliest, latest]: [u64; 2],
-) -> bool {
-    let handles = older.iter().map(|older| older.delivery.handle.as_str());
-    let mut changes = handles.filter_map(|handle| messages.changes.get(handle));
-    changes.any(|calls| {
-        let mut calls = calls.iter();
-        calls.any(|call| call.invoked_at < latest && call.logged_by >= earliest)
-    })
+        && !(older_changes.iter().rev())
+            .any(|it| it.invoked_at < latest && it.logged_by >= earliest)
 }
