@@ -1,5 +1,7 @@
 //! A message is not delivered again during its visibility timeout.
 
+use std::collections::BTreeSet;
+
 use super::{Report, clock_error, moment};
 use crate::history::Call;
 use crate::messages::{Delivered, Messages};
@@ -9,6 +11,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     for (body, message) in &messages.by_body {
         // The receipt handles of earlier deliveries remain valid in standard queues.
         let mut older_changes = Vec::new();
+        // Another server may return the same handle for many deliveries.
+        let mut older_handles = BTreeSet::new();
         // Sorted by start time: if any receives overlap, successive ones do.
         for pair in message.deliveries.windows(2) {
             let (first, second) = (&pair[0], &pair[1]);
@@ -29,8 +33,9 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                     ),
                 );
             }
-            if let Some(changes) = messages.changes.get(first.delivery.handle.as_str()) {
-                older_changes.extend_from_slice(changes);
+            let handle = first.delivery.handle.as_str();
+            if older_handles.insert(handle) {
+                older_changes.extend(messages.changes.get(handle).into_iter().flatten());
             }
         }
     }
