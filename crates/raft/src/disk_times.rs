@@ -1,9 +1,9 @@
 //! Detects that the disk was rolled back to an older state: its machine was reset to a snapshot, or the data directory
 //! was replaced by an old copy. Such a node has forgotten votes and acknowledged entries, and looks healthy.
 //!
-//! Each node reports its *disk time* to every peer, after each start and then every ten seconds while its log grows. A
-//! disk time is durable on the node's own disk before it is sent, and on the peer's disk before the peer answers. A
-//! node that does not remember a disk time which a peer knows has lost everything that it stored since.
+//! Each node reports its *disk time* to every peer, after each start or rollback, and then every ten seconds while its
+//! log grows. A disk time is durable on the node's own disk before it is sent, and on the peer's disk before the peer
+//! answers. A node that does not remember a disk time which a peer knows has lost everything that it stored since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -80,7 +80,8 @@ pub struct ReportedDiskTimestamps(Notes);
 impl ReportedDiskTimestamps {
     /// Whether this peer would notice if the disk went back to this moment from a later one.
     pub fn differs_for(&self, peer: NodeId, later: &ReportedDiskTimestamps) -> bool {
-        later.0.sent(peer).confirmed > self.0.sent(peer).latest
+        // No peer has received the time of a recovery.
+        later.0.sent(peer).confirmed > self.0.sent(peer).latest.max(later.0.recovered_at)
     }
 }
 
@@ -261,8 +262,14 @@ impl DiskTimes {
         let _affected = self.0.affected.lock();
         if is_last && is_latest() {
             self.0.forgotten.store(0, Ordering::SeqCst);
+            self.0.news.send_if_modified(|()| forgotten > 0);
         }
         Ok(())
+    }
+
+    /// Notifies when a rollback is detected, and when all groups have recovered from it.
+    pub(crate) fn rollbacks(&self) -> watch::Receiver<()> {
+        self.0.news.subscribe()
     }
 
     /// The peers with which this process has compared notes.

@@ -6,6 +6,7 @@ mod elections;
 mod files;
 mod jobs;
 mod long_runs;
+mod rollbacks;
 mod scripts;
 
 use std::process::{Command, Output};

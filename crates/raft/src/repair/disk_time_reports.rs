@@ -17,21 +17,22 @@ use crate::types::NodeId;
 
 /// The interval of the reports while the log grows. A rollback by less than this may not be detected.
 const SECONDS_BETWEEN: usize = 10;
+/// A new peer begins the interval again, so the others get their report early, unless the last one is this recent.
+const RECENT: Duration = Duration::from_secs(1);
 /// A peer that does not answer in this time gets another report later.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends the reports until the log fails.
 pub(crate) async fn run(peers: Peers, wal: Wal) {
     let times = &peers.me.disk_times;
-    let (mut met, informed) = (times.met(), times.informed());
+    let (mut met, mut rollbacks, informed) = (times.met(), times.rollbacks(), times.informed());
     loop {
         let entries = wal.stats().written_entries();
         let mut due = met.borrow_and_update().clone();
         if times.is_rolled_back() {
-            informed.send_modify(BTreeMap::clear);
             due.clear();
         }
-        let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= pause();
+        let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= RECENT;
         due.retain(|peer| informed.borrow().get(peer).is_none_or(is_outdated));
         // Another process with the id of this node may have asked whether this one runs.
         due.retain(|peer| *peer != peers.me.node && !peers.me.security.was_removed(*peer));
@@ -47,8 +48,10 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
             }
         }
         tokio::select! {
-            // The sender lives as long as `peers`.
+            // The senders live as long as `peers`.
             _ = met.changed() => {}
+            // Until the peers have a new disk time, they would accept the disk that this one has replaced.
+            _ = rollbacks.changed() => informed.send_modify(BTreeMap::clear),
             () = sleep(pause()) => {}
         }
     }
