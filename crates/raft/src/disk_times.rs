@@ -57,6 +57,9 @@ struct Notes {
     sent: BTreeMap<NodeId, ReportedTime>,
     /// The latest disk time of each peer.
     heard: BTreeMap<NodeId, DiskTime>,
+    /// The latest result of [`DiskTimes::next_unstored`].
+    #[serde(skip)]
+    unstored: DiskTime,
 }
 
 impl Notes {
@@ -68,7 +71,7 @@ impl Notes {
     /// Returns a disk time that is later than all reported ones.
     fn next(&self, now: DiskTime) -> DiskTime {
         let sent = self.sent.values().map(|sent| sent.latest);
-        now.max(sent.max().unwrap_or(0).max(self.recovered_at) + 1)
+        now.max(sent.fold(self.recovered_at.max(self.unstored), DiskTime::max) + 1)
     }
 }
 
@@ -111,7 +114,7 @@ struct Shared {
     forgotten: AtomicU64,
     /// For each group: whether it has yet to note which entries it has lost by that. Locked while `forgotten` changes.
     affected: Mutex<BTreeMap<GroupId, bool>>,
-    /// Notifies of changes of `forgotten`.
+    /// Notifies of changes of `forgotten` and `affected`.
     news: watch::Sender<()>,
     /// The peers with which this process has compared notes.
     met: watch::Sender<BTreeSet<NodeId>>,
@@ -163,10 +166,11 @@ impl DiskTimes {
     /// Compares the latest disk time that a peer has received from this node with the notes.
     pub(crate) fn compare(&self, peer: NodeId, heard: Option<DiskTime>) {
         let sent = self.notes().sent(peer);
+        let unstored = self.notes().unstored;
         if heard == Some(sent.latest) && sent.confirmed < sent.latest {
             self.confirm(peer, sent.latest);
         }
-        let forgotten = heard.filter(|heard| !sent.includes(*heard));
+        let forgotten = heard.filter(|heard| !sent.includes(*heard) && *heard > unstored);
         if let Some(forgotten) = forgotten.filter(|_| !is_injected(Bug::OlderDiskUnnoticed)) {
             let mut affected = self.0.affected.lock();
             if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
@@ -262,12 +266,12 @@ impl DiskTimes {
         let _affected = self.0.affected.lock();
         if is_last && is_latest() {
             self.0.forgotten.store(0, Ordering::SeqCst);
-            self.0.news.send_if_modified(|()| forgotten > 0);
         }
+        self.0.news.send_if_modified(|()| forgotten > 0);
         Ok(())
     }
 
-    /// Notifies when a rollback is detected, and when all groups have recovered from it.
+    /// Notifies when a rollback is detected, and when a group has recovered from it.
     pub(crate) fn rollbacks(&self) -> watch::Receiver<()> {
         self.0.news.subscribe()
     }
@@ -304,6 +308,21 @@ impl DiskTimes {
         })
         .await?;
         Ok(latest)
+    }
+
+    /// The next disk time while some groups have recovered from a rollback and others have not. The former acknowledge
+    /// entries, so the peers must reject the previous disk. For the latter, they must still reject this disk after a
+    /// restart. A time that neither disk has stored does both.
+    pub(crate) async fn next_unstored(&self) -> Option<DiskTime> {
+        let now = (self.0.store.lock().await.as_ref()?.now)();
+        let mut notes = self.notes();
+        let affected = self.0.affected.lock();
+        let waiting = affected.values().filter(|it| **it).count();
+        (1..affected.len()).contains(&waiting).then(|| {
+            let forgotten = self.0.forgotten.load(Ordering::SeqCst);
+            notes.unstored = notes.next(now).max(forgotten + 1);
+            notes.unstored
+        })
     }
 
     /// Notes that a peer has stored this disk time.
@@ -370,6 +389,8 @@ mod tests {
     use crate::codec;
 
     const PEER: NodeId = 2;
+    /// Later than the clock.
+    const AHEAD: DiskTime = 1 << 50;
 
     fn notes() -> Notes {
         let sent = ReportedTime {
@@ -380,6 +401,7 @@ mod tests {
             recovered_at: 3,
             sent: BTreeMap::from([(PEER, sent)]),
             heard: BTreeMap::from([(4, 7)]),
+            unstored: 0,
         }
     }
 
@@ -412,7 +434,7 @@ mod tests {
     async fn disk_rollback_is_reported_after_restarts_until_every_group_has_recorded_it() {
         let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
         let groups = [GroupId(0), GroupId(1)];
-        let start = async || {
+        let start = async |heard| {
             let options = Options {
                 segment_bytes: 1 << 20,
                 open_segments: 4,
@@ -422,26 +444,33 @@ mod tests {
             let (wal, _) = Wal::open(&world, options).await.unwrap();
             let times = DiskTimes::default();
             times.load(&world, &wal, &groups).await.unwrap();
-            times.compare(PEER, Some(9));
+            times.compare(PEER, heard);
             (wal, times)
         };
         let affected = |times: &DiskTimes| groups.map(|group| times.is_rolled_back_for(group));
 
-        let (wal, times) = start().await;
+        let (wal, times) = start(Some(AHEAD)).await;
+        // Nothing was acknowledged yet, so the previous disk may return.
+        assert_eq!(times.next_unstored().await, None);
         times.recover(groups[0], Vec::new()).await.unwrap();
-        times.compare(PEER, Some(9));
+        times.compare(PEER, Some(AHEAD));
+        let heard = times.next_unstored().await;
+        assert!(heard > Some(AHEAD));
+        times.compare(PEER, heard);
+        times.hear(PEER, 1).await.unwrap();
         assert_eq!(affected(&times), [false, true]);
         wal.close().await;
 
-        let (wal, times) = start().await;
+        let (wal, times) = start(heard).await;
         assert_eq!(affected(&times), [true, true]);
-        for group in groups {
-            times.recover(group, Vec::new()).await.unwrap();
-        }
+        times.recover(groups[0], Vec::new()).await.unwrap();
+        times.next_unstored().await.unwrap();
+        let heard = times.next_unstored().await;
+        times.recover(groups[1], Vec::new()).await.unwrap();
         assert!(!times.is_rolled_back());
         wal.close().await;
 
-        let (wal, times) = start().await;
+        let (wal, times) = start(heard).await;
         assert_eq!(affected(&times), [false, false]);
         wal.close().await;
     }

@@ -29,9 +29,6 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
     loop {
         let entries = wal.stats().written_entries();
         let mut due = met.borrow_and_update().clone();
-        if times.is_rolled_back() {
-            due.clear();
-        }
         let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= RECENT;
         due.retain(|peer| informed.borrow().get(peer).is_none_or(is_outdated));
         // Another process with the id of this node may have asked whether this one runs.
@@ -60,6 +57,12 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
 /// Reports a new disk time to a peer. Returns the peer if it has confirmed the report.
 async fn inform(peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed> {
     let times = &peers.me.disk_times;
+    if times.is_rolled_back() {
+        let Some(time) = times.next_unstored().await else {
+            return Ok(None);
+        };
+        return Ok(send_time(peers, peer, time).await.then_some(peer));
+    }
     // First make sure that the peer has the previous one, which may be from an earlier process.
     if let Some(previous) = times.unconfirmed(peer)
         && !send_time(peers, peer, previous).await

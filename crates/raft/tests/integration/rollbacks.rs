@@ -126,3 +126,43 @@ async fn recovery_after_a_majority_was_rolled_back_requires_an_operator() {
         node.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn previous_disk_is_rejected_once_one_of_two_groups_has_recovered() {
+    let site = Site::new().await;
+    let start = async |groups: [u32; 3]| {
+        let mut nodes = BTreeMap::new();
+        for (id, groups) in (1..).zip(groups) {
+            let folder = site.folder_of(id);
+            let node = start_node(groups, id, &site.addresses, &site.cluster(), &folder).await;
+            nodes.insert(id, node);
+        }
+        let known = nodes[&2].group.until_disk_time_is_known_by(3);
+        let known = timeout(TIMEOUT, known).await;
+        known.expect("the disk time is reported");
+        nodes
+    };
+    let own = site.folder_of(2);
+    let nodes = start([2, 2, 2]).await;
+    assert_eq!(propose(&nodes, create(1)).await, Ok(Outcome::Exists));
+    assert_equal_state(&nodes).await;
+    stop_all(nodes).await;
+    copy(&own, &own.with_extension("copy"));
+    stop_all(start([2, 2, 2]).await).await;
+
+    copy(&own, &own.with_extension("previous"));
+    put_copy_back(2, &site);
+    // The second group cannot recover, because only n2 runs it.
+    stop_all(start([1, 2, 1]).await).await;
+
+    fs::rename(own.with_extension("previous"), own.with_extension("copy")).unwrap();
+    put_copy_back(2, &site);
+    let nodes = site.start_some(&[2, 3]).await;
+    let older = nodes[&2]
+        .group
+        .wait_for(|status| status.copy == CopyState::Empty);
+    timeout(TIMEOUT, older)
+        .await
+        .expect("the rollback is detected");
+    stop_all(nodes).await;
+}
