@@ -4,6 +4,7 @@
 //! Each node reports its *disk time* to every peer, after each start or rollback, and then every ten seconds while its
 //! log grows. A disk time is durable on the node's own disk before it is sent, and on the peer's disk before the peer
 //! answers. A node that does not remember a disk time which a peer knows has lost everything that it stored since.
+//! [`DiskTimes::next_unstored`] is the one exception.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
