@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
+use tokio::sync::watch;
 use zonemq_keys::{AccessKey, Sealer, Secret};
 use zonemq_scenario::{Application, Feature};
 use zonemq_workload::{ClientPool, Credentials, GUEST_ACCOUNT, Job};
@@ -45,11 +46,20 @@ pub(crate) fn tasks(
         },
         ..root
     });
+    let (key_created, has_key) = watch::channel(false);
     let jobs = Job::all_of(application).into_iter().enumerate();
     let clients = jobs.map(|(number, job)| -> Task {
         let mut config = workload::config(cluster, number, seed, calls);
         if let Job::ReceiveAsGuest(_) = job {
             config.credentials.clone_from(&guest);
+            let (pool, application, mut has_key) =
+                (pool.clone(), application.clone(), has_key.clone());
+            return Box::pin(async move {
+                // Until its creation is acknowledged, the key may be refused like one without permission.
+                if has_key.wait_for(|it| *it).await.is_ok() {
+                    pool.application_client(&application, config).run(job).await;
+                }
+            });
         }
         Box::pin(pool.application_client(application, config).run(job))
     });
@@ -77,7 +87,10 @@ pub(crate) fn tasks(
             input,
             SimRandom::new(seed, "guest"),
         );
-        operators.push(workload::at_most(busy, creating));
+        operators.push(workload::at_most(busy, async move {
+            creating.await;
+            key_created.send_replace(true);
+        }));
     }
     (clients, operators)
 }

@@ -85,7 +85,8 @@ pub struct ClientConfig<N, C> {
     pub kept: Option<Vec<(u64, u64)>>,
 }
 
-/// The clients of a run.
+/// The clients of a run. Clones share them.
+#[derive(Clone)]
 pub struct ClientPool {
     /// Records their requests.
     pub recorder: Recorder,
