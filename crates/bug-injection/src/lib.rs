@@ -175,6 +175,8 @@ bugs! {
     DirectoryDisagrees = "directory-disagrees",
     /// The leader of a queue group checks access keys against its copy of them, however old that is.
     OutdatedKeysServe = "outdated-keys-serve",
+    /// The leader of a queue group keeps leading although a change of access keys cannot reach its node.
+    OutdatedLeaderStays = "outdated-leader-stays",
     /// A recovery continues from any replica of a group, not from the one with the longest log.
     RecoveredFromShorterLog = "recovered-from-shorter-log",
     /// A restored data folder calls the addresses that it has stored, where the original cluster may run.

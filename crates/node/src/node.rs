@@ -222,6 +222,7 @@ impl Node {
             authorizer: Authorizer::default(),
             encryption: encryption.clone(),
             current_in_term: Arc::default(),
+            awaited_entry: Arc::default(),
         });
         let (groups, leaders) = Groups::new(service.clone());
         let groups = Arc::new(groups);

@@ -1,9 +1,9 @@
 //! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
 //! cannot follow a recovery, and it does not see the size of a log.
 
+mod access_keys;
 mod bad_link;
 mod dead_letter_poll;
-mod deleted_key;
 mod deposed_leader;
 mod interrupted_copy;
 mod operator;
@@ -69,7 +69,8 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::QuietGroup => quiet_group::check(args.seed)?,
         GroupCheck::Outage => outage::check(args.seed)?,
         GroupCheck::Backup => outage::check_backups(args.seed)?,
-        GroupCheck::DeletedKey => deleted_key::check(args.seed)?,
+        GroupCheck::DeletedKey => access_keys::check_deleted(args.seed)?,
+        GroupCheck::KeysWithCutLink => access_keys::check_cut_link(args.seed)?,
         GroupCheck::QueueTime => queue_time::check(args.seed)?,
         GroupCheck::InterruptedCopy => interrupted_copy::check(args.seed)?,
         GroupCheck::StalledPublish => stalled_publish::check(args.seed)?,

@@ -133,6 +133,7 @@ fn scripted_checks_of_groups_pass() {
         "recovery",
         "quiet-group",
         "deleted-key",
+        "keys-with-cut-link",
         "queue-time",
         "interrupted-copy",
         "stalled-publish",

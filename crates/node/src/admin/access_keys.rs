@@ -15,7 +15,7 @@ use axum::{Json, Router};
 use bytes::Bytes;
 use http::Method;
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use zonemq_admin::responses::KeyInfo;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
@@ -40,8 +40,9 @@ const MAX_FIELD_BYTES: usize = 512;
 /// The same limit as in IAM.
 const MAX_POLICY_BYTES: usize = 6_144;
 
-/// How long a new key waits for the queue groups to know it. Long enough for an election.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long after its request a new key stops waiting for the queue groups. Long enough for a detour around a cut link
+/// and a transfer of leadership, and shorter than `zonemq keys` waits.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(13);
 
 /// The requested change. Field names are part of the API.
 #[derive(Debug, Deserialize)]
@@ -254,12 +255,13 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), R
                 ..
             }
     );
+    let deadline = Instant::now() + SPREAD_TIMEOUT;
     let command = Command::AccessKey(Box::new(command));
     node.router.execute(command, None).await??;
     let spreading = node.router.spread_cluster_changes();
     if !revokes {
         // A new key exists even if a group is down, and the client must show its secret.
-        let _ = timeout(SPREAD_TIMEOUT, spreading).await;
+        let _ = timeout_at(deadline, spreading).await;
         return Ok(());
     }
     spreading.await.map_err(|why| {

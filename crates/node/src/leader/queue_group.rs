@@ -38,6 +38,7 @@ impl LeaderService {
             contracts: self.contracts.for_another_group(),
             send_load: Arc::default(),
             current_in_term: Arc::default(),
+            awaited_entry: Arc::default(),
             ..self.clone()
         }
     }

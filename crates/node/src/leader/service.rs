@@ -67,6 +67,8 @@ pub(crate) struct LeaderService {
     pub(crate) encryption: Encryption,
     /// The last term in which this node led, and had applied all entries of its predecessors.
     pub(crate) current_in_term: Arc<AtomicU64>,
+    /// For a queue group: the highest entry of the cluster's own group that this node was asked to catch up with.
+    pub(crate) awaited_entry: Arc<AtomicU64>,
 }
 
 impl LeaderService {
@@ -77,6 +79,7 @@ impl LeaderService {
     ) -> Result<LeaderReply, ProposeError> {
         if let Some(cluster) = &self.cluster_group {
             if let LeaderRequest::CatchUp(index) = request {
+                self.awaited_entry.fetch_max(index, Relaxed);
                 Box::pin(cluster.until_applied(index)).await;
             }
             Box::pin(self.prepare_queue_group(cluster)).await?;

@@ -1,10 +1,12 @@
-//! Gets a queue group out of the state in which its leader serves nothing, because its node has older access keys than
-//! the group has seen (`leader/queue_group.rs`).
+//! Helps a queue group whose leader has old access keys. If the group has seen newer ones, that leader serves nothing
+//! (`leader/queue_group.rs`). If not, it holds up a change of keys, as when its link to the cluster's leader is cut.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::GroupCommand;
 
 use super::context::PlacementContext;
@@ -27,14 +29,17 @@ pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>
 
 /// What fails here is tried again by the next check.
 async fn check(node: &PlacementContext, service: &LeaderService) {
-    if !service.waits_for_cluster() {
+    let awaited = service.awaited_entry.load(Relaxed);
+    if !service.waits_for_cluster() && !lacks_entry(node, awaited) {
         return;
     }
     let (required, _) = service.revisions(node.groups.cluster());
     let current = node.router.until_cluster_is_current();
     if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
-        return hand_over(node, service).await;
+        return hand_over(node, service, awaited).await;
     }
+    // If the entry is still missing, a recovery has removed it.
+    let _ = (service.awaited_entry).compare_exchange(awaited, 0, Relaxed, Relaxed);
     let (_, known) = service.revisions(node.groups.cluster());
     if known.keys < required.keys {
         tracing::warn!(
@@ -48,9 +53,17 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
     }
 }
 
+fn lacks_entry(node: &PlacementContext, index: u64) -> bool {
+    node.groups.cluster().applied_index() < index && !is_injected(Bug::OutdatedLeaderStays)
+}
+
 /// Lets a node lead that knows more.
-async fn hand_over(node: &PlacementContext, service: &LeaderService) {
-    let (statuses, group) = (survey::ask_all(&node.status).await, &service.group);
+async fn hand_over(node: &PlacementContext, service: &LeaderService, awaited: u64) {
+    let (mut statuses, group) = (survey::ask_all(&node.status).await, &service.group);
+    if !service.waits_for_cluster() {
+        // This node serves, so only the awaited entry is worth an interruption.
+        statuses.retain(|it| lacks_entry(node, awaited) && it.applied_index >= awaited);
+    }
     let can_serve = |id| {
         let status = statuses.iter().filter(|status| status.id == id);
         let mut replicas = status.flat_map(|status| status.replicas.iter().flatten());
