@@ -242,7 +242,7 @@ pub(crate) enum GroupCheck {
     Backup,
     /// A deleted access key stays deleted while the cluster's own group is down
     DeletedKey,
-    /// Access keys can be created and deleted while the link between two leaders is cut
+    /// Access keys can be changed while the link between two leaders is cut
     KeysWithCutLink,
     /// The queue time does not fall behind with moves, and does not jump ahead with a restart
     QueueTime,

@@ -17,6 +17,7 @@ use crate::signatures::{self, cluster_key};
 use crate::software::Layout;
 
 const GROUP: GroupId = GroupId(1);
+const KEY: &str = "USERKEY";
 const KEYS: &str = "/admin/keys";
 
 /// An access key is deleted while one node of a queue group is down. Then the cluster's own group loses its majority,
@@ -35,7 +36,7 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.sqs("CreateQueue", &queue, json!({}))?;
 
     let root = operator.credentials.clone().context("clients sign")?;
-    let user = create_key(&mut operator, "DELETED")?;
+    let user = create_key(&mut operator)?;
     ensure!(
         is_accepted(&mut operator, &user, away, &queue)?,
         "the key does not work"
@@ -46,7 +47,7 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.retry_until_ok(
         operator.contact,
         KEYS,
-        &json!({"action": "delete", "id": "DELETED"}),
+        &json!({"action": "delete", "id": KEY}),
     )?;
     operator.pass(Duration::from_secs(1))?;
     for host in operator.cluster.indexes() {
@@ -81,37 +82,71 @@ pub(super) fn check_cut_link(seed: u64) -> anyhow::Result<Vec<String>> {
         takes_detours: true,
         ..Store::default().into()
     };
-    let mut operator = Operator::start(with_signatures(seed)?, Size::default(), layout)?;
-    let result = create_and_delete(&mut operator).context("access keys");
-    Ok(operator.violations(result))
+    let mut violations = Vec::new();
+    for script in [create, enable, delete, create_with_full_disk] {
+        let mut operator = Operator::start(with_signatures(seed)?, Size::default(), layout)?;
+        let result = script(&mut operator).context("access keys");
+        violations.extend(operator.violations(result));
+    }
+    Ok(violations)
 }
 
-fn create_and_delete(operator: &mut Operator) -> anyhow::Result<()> {
-    let queue = cut_between_leaders(operator)?;
-    let user = create_key(operator, "NEW")?;
-    for host in operator.cluster.indexes() {
-        ensure!(
-            is_accepted(operator, &user, host, &queue)?,
-            "a new key is refused"
-        );
-    }
-    operator.set_links(&[operator.contact], LinkRule::default());
-    operator.pass(Duration::from_secs(5))?;
-
-    let queue = cut_between_leaders(operator)?;
-    let delete = json!({"action": "delete", "id": "NEW"});
-    operator.ask(operator.contact, Request::Admin(KEYS, delete))??;
-    for host in operator.cluster.indexes() {
-        ensure!(
-            !is_accepted(operator, &user, host, &queue)?,
-            "a deleted key is accepted"
-        );
-    }
+fn create(operator: &mut Operator) -> anyhow::Result<()> {
+    let (group, _) = cut_between_leaders(operator)?;
+    let user = create_key(operator)?;
+    ensure!(
+        accepted_by(operator, &user, group)? == 3,
+        "a new key is refused"
+    );
     Ok(())
 }
 
-/// Cuts the link between the cluster's leader, which becomes the contact, and the leader of the returned queue.
-fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<String> {
+fn enable(operator: &mut Operator) -> anyhow::Result<()> {
+    let user = create_key(operator)?;
+    change_key(operator, "disable")?;
+    let (group, _) = cut_between_leaders(operator)?;
+    change_key(operator, "enable")?;
+    ensure!(
+        accepted_by(operator, &user, group)? == 3,
+        "an enabled key is refused"
+    );
+    Ok(())
+}
+
+fn delete(operator: &mut Operator) -> anyhow::Result<()> {
+    let user = create_key(operator)?;
+    let (group, _) = cut_between_leaders(operator)?;
+    change_key(operator, "delete")?;
+    ensure!(
+        accepted_by(operator, &user, group)? == 0,
+        "a deleted key is accepted"
+    );
+    Ok(())
+}
+
+/// The only node that can take over does not want to lead.
+fn create_with_full_disk(operator: &mut Operator) -> anyhow::Result<()> {
+    let (group, outdated) = cut_between_leaders(operator)?;
+    let mut others = operator.cluster.others(outdated).into_iter();
+    let third = others
+        .find(|it| *it != operator.contact)
+        .context("there are two nodes")?;
+    operator
+        .disk(third)
+        .set_faults(|faults| faults.is_full = true);
+    operator.pass(Duration::from_secs(5))?;
+    create_key(operator)?;
+    let leads = |it: &Operator| it.cluster.leader_of(group) == Some(outdated);
+    ensure!(
+        !operator.until(Duration::from_secs(10), leads)?,
+        "the node with the old keys leads"
+    );
+    Ok(())
+}
+
+/// Cuts the link between the cluster's leader, which becomes the contact, and the leader of a queue group. Returns
+/// that group, which gets a queue, and its leader.
+fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, HostIndex)> {
     operator.contact = operator.cluster.leader().context("there is no leader")?;
     let (group, leader) = (operator.groups().into_iter())
         .filter_map(|group| Some((group, operator.cluster.leader_of(group)?)))
@@ -125,7 +160,7 @@ fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<String> {
     operator.cluster.fabric.set(other, one, cut);
     // Until requests take the detour.
     operator.pass(Duration::from_secs(2))?;
-    Ok(queue)
+    Ok((group, leader))
 }
 
 /// A seed whose cluster requires signatures.
@@ -135,16 +170,30 @@ fn with_signatures(seed: u64) -> anyhow::Result<u64> {
         .context("no seed has signatures")
 }
 
-fn create_key(operator: &mut Operator, id: &str) -> anyhow::Result<Credentials> {
+fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
     let key = AccessKey {
-        id: id.to_owned(),
+        id: KEY.to_owned(),
         secret: Secret::new("secret".to_owned()),
     };
-    let sealed = Sealer::of_cluster(&cluster_key()).seal(id, b"secret", [0; 12]);
-    let create = json!({"action": "create", "id": id, "user": "u", "account": "000000000000", "sealed_secret": sealed});
+    let sealed = Sealer::of_cluster(&cluster_key()).seal(KEY, b"secret", [0; 12]);
+    let create = json!({"action": "create", "id": KEY, "user": "u", "account": "000000000000", "sealed_secret": sealed});
     operator.retry_until_ok(operator.contact, KEYS, &create)?;
     let root = operator.credentials.clone().context("clients sign")?;
     Ok(Credentials { key, ..root })
+}
+
+fn change_key(operator: &mut Operator, action: &str) -> anyhow::Result<()> {
+    let change = Request::Admin(KEYS, json!({"action": action, "id": KEY}));
+    operator.ask(operator.contact, change)?.map(drop)
+}
+
+/// The number of nodes that accept a send to the queue of a group.
+fn accepted_by(operator: &mut Operator, by: &Credentials, group: GroupId) -> anyhow::Result<usize> {
+    let queue = operator.name_in(group)?;
+    let hosts = operator.cluster.indexes();
+    hosts
+        .map(|host| is_accepted(operator, by, host, &queue).map(usize::from))
+        .sum()
 }
 
 fn is_accepted(

@@ -321,9 +321,9 @@ impl Authenticator {
             catch_up(group).await?;
             stored = lookup();
         }
-        let stored = match stored {
+        let stored = match stored.filter(|it| it.status == KeyStatus::Active) {
             Some(stored) => stored,
-            // The key may just have been created.
+            // The key may just have been created or enabled.
             None => ask_leader(id, router).await?.ok_or_else(unknown_key)?,
         };
         match stored.status {
@@ -454,7 +454,7 @@ async fn catch_up(group: &Group) -> Result<(), Denied> {
         .map_err(|_| try_again("this node is catching up"))
 }
 
-/// Asks the leader for an access key that is not known here; `None` if it does not exist.
+/// Asks the leader for an access key that is not active here; `None` if it does not exist.
 async fn ask_leader(id: &str, router: &Router) -> Result<Option<StoredKey>, Denied> {
     if !router.supports_access_keys().await {
         return Ok(None);

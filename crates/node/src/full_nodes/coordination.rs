@@ -120,7 +120,7 @@ impl Coordinator {
         let free_space = free_space.collect();
         let plan = lead
             .enforcement
-            .run(&self.service, &self.peers, free_space)
+            .run(&self.service, &self.peers, free_space, |_| true)
             .await;
         if self.group.led_term().is_none() {
             return CHECK_PAUSES[1];
@@ -208,7 +208,7 @@ impl Coordinator {
             free_space.insert(node, space);
         }
         Enforcement::default()
-            .run(&self.service, &self.peers, free_space)
+            .run(&self.service, &self.peers, free_space, |_| true)
             .await;
     }
 

@@ -25,11 +25,14 @@ impl Enforcement {
         service: &LeaderService,
         peers: &Peers,
         disks: BTreeMap<u64, FreeSpace>,
+        can_serve: impl Fn(u64) -> bool,
     ) -> Plan {
         let group = &service.group;
         let durable = group.durable_indexes().into_iter().collect();
         let levels = service.memory.levels.borrow().clone();
-        let plan = plan(group.me(), &group.members(), disks, &levels, &durable);
+        let mut plan = plan(group.me(), &group.members(), disks, &levels, &durable);
+        // Any other would hand leadership back.
+        plan.successors.retain(|node| can_serve(*node));
         peers.pause_entries_to(&plan.paused, group.id());
         if !plan.successors.is_empty()
             && group.led_term().is_some()

@@ -20,7 +20,10 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
         let goes_on = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
         let disks = router.reports.disks().into_iter();
         let disks = disks.map(|(id, it)| (id, it.into())).collect();
-        let plan = enforcement.run(&service, &router.peers, disks).await;
+        let can_serve = |node| router.reports.is_ready_to_lead(node, service.group.id());
+        let plan = enforcement
+            .run(&service, &router.peers, disks, can_serve)
+            .await;
         service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
         if goes_on {
             sleep(CHECK_PAUSES[1]).await;

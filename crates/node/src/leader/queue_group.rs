@@ -2,6 +2,7 @@
 //! the access keys of the cluster's own group.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::GroupCommand;
@@ -87,6 +88,14 @@ impl LeaderService {
             let (own, wanted) = self.revisions(cluster);
             let has_directory = |group: &Group| group.read(|state| state.directory().is_in_force());
             self.is_outdated(own, wanted) || !(has_directory(&self.group) || has_directory(cluster))
+        })
+    }
+
+    /// Whether this node lacks the awaited entry, and has no leader to get it from.
+    pub(super) fn is_cut_off_from_change(&self) -> bool {
+        self.cluster_group.as_ref().is_some_and(|cluster| {
+            cluster.applied_index() < self.awaited_entry.load(Relaxed)
+                && !cluster.status().has_working_leader()
         })
     }
 

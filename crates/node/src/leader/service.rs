@@ -176,7 +176,10 @@ impl LeaderService {
     /// Whether this replica has all that it needs to serve as the leader.
     pub(crate) fn is_complete(&self) -> bool {
         let status = self.group.status();
-        status.copy == CopyState::Complete && status.knows_committed && !self.waits_for_cluster()
+        status.copy == CopyState::Complete
+            && status.knows_committed
+            && !self.waits_for_cluster()
+            && !self.is_cut_off_from_change()
     }
 
     /// Whether sends are rejected if this node leads. If its own log runs out of space, they are at once.
