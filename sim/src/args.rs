@@ -258,6 +258,8 @@ pub(crate) enum GroupCheck {
     DeadLetterPoll,
     /// Spread queues keep their order, wake their receivers, and outlast the loss of a group
     SpreadQueues,
+    /// Behind a cut link, messages wait for a spread queue whose home was abandoned, but not for a deleted one
+    AbandonedHome,
     /// Between distant zones, a send and a delivery take one round trip
     RoundTrips,
     /// Leadership leaves a slow zone once, and stays where it is if all links are alike

@@ -224,6 +224,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::EmptyNodeJoinsCopy
         | Bug::BackupOfDifferentMoments
         | Bug::RestoreKeepsClusterId => "groups backup",
+        Bug::ForgottenQueueLooksDeleted => "groups abandoned-home",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::OutdatedLeaderStays => "groups keys-with-cut-link",
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",

@@ -244,6 +244,8 @@ bugs! {
     MissingPartitionRefuses = "missing-partition-refuses",
     /// A home that a recovery has set back imposes its old settings on the partitions.
     RecoveredHomePrevails = "recovered-home-prevails",
+    /// While it hears no leader of the cluster's own group, such a home treats a forgotten queue as deleted.
+    ForgottenQueueLooksDeleted = "forgotten-queue-looks-deleted",
     /// The retry of a change that has not reached all partitions fails as if it had.
     HalfDoneLooksDone = "half-done-looks-done",
     /// A node skips a working partition whose leader it cannot reach directly.

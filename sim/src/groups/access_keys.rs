@@ -154,10 +154,7 @@ fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, Host
         .context("one node leads all groups")?;
     let queue = operator.name_in(group)?;
     operator.create_queue(&queue, &json!({}))?;
-    let [one, other] = [operator.contact, leader].map(|it| operator.cluster.host(it).ip);
-    let cut = LinkRule::passing(Passage::Held);
-    operator.cluster.fabric.set(one, other, cut);
-    operator.cluster.fabric.set(other, one, cut);
+    operator.set_link([operator.contact, leader], LinkRule::passing(Passage::Held));
     // Until requests take the detour.
     operator.pass(Duration::from_secs(2))?;
     Ok((group, leader))

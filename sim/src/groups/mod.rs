@@ -1,6 +1,7 @@
 //! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
 //! cannot follow a recovery, and it does not see the size of a log.
 
+mod abandoned_home;
 mod access_keys;
 mod bad_link;
 mod dead_letter_poll;
@@ -86,6 +87,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::UpgradeOrder => upgrade_order::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
+        GroupCheck::AbandonedHome => abandoned_home::check(args.seed)?,
     };
     trace.as_ref().map(Trace::finish).transpose()?;
     violations.extend(run::panics().iter().map(|panic| format!("panic: {panic}")));

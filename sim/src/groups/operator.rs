@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow, ensure};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
+use zonemq_admin::diagnosis::{RecoveryPlan, RecoveryRequest};
 use zonemq_faults::LinkRule;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
@@ -246,13 +247,18 @@ impl Operator {
         }
     }
 
+    /// Sets the rule for the link between two hosts, in both directions.
+    pub(super) fn set_link(&self, hosts: [HostIndex; 2], rule: LinkRule) {
+        let [one, other] = hosts.map(|it| self.cluster.host(it).ip);
+        self.cluster.fabric.set(one, other, rule);
+        self.cluster.fabric.set(other, one, rule);
+    }
+
     /// Sets the rule for the links between these hosts and all other nodes, in both directions.
     pub(super) fn set_links(&self, hosts: &[HostIndex], rule: LinkRule) {
-        let cluster = &self.cluster;
-        for inside in hosts.iter().map(|host| cluster.host(*host).ip) {
-            for outside in cluster.indexes().filter(|it| !hosts.contains(it)) {
-                cluster.fabric.set(inside, cluster.host(outside).ip, rule);
-                cluster.fabric.set(cluster.host(outside).ip, inside, rule);
+        for inside in hosts {
+            for outside in self.cluster.indexes().filter(|it| !hosts.contains(it)) {
+                self.set_link([*inside, outside], rule);
             }
         }
     }
@@ -386,6 +392,18 @@ impl Operator {
             self.pass(Duration::from_millis(200))?;
         }
         Ok(())
+    }
+
+    /// The plan of a recovery, which the node also executes if the request says so.
+    pub(super) fn recovery_plan(
+        &mut self,
+        node: HostIndex,
+        request: &RecoveryRequest,
+    ) -> anyhow::Result<RecoveryPlan> {
+        let response = self.ask(node, Request::Admin("/admin/recovery", json!(request)))??;
+        Ok(serde_json::from_str(
+            response.as_str().context("a response is text")?,
+        )?)
     }
 
     /// Receives all messages of a queue, and returns their bodies in alphabetical order.

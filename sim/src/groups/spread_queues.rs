@@ -13,7 +13,7 @@ use super::operator::{Operator, Pending, sqs};
 use crate::cluster::HostIndex;
 use crate::script::Scripted;
 
-/// With six nodes, these two groups have none in common, and the first has the voters of the cluster's own group.
+/// With six nodes, these two groups have none in common.
 const HOME: GroupId = GroupId(1);
 const OTHER: GroupId = GroupId(2);
 const SECOND: Duration = Duration::from_secs(1);
@@ -179,10 +179,10 @@ fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", queue, json!({})).map(drop)
 }
 
-/// A high-throughput FIFO queue, and a message group that its home does not own.
-struct Fifo {
-    queue: String,
-    group: String,
+/// A high-throughput FIFO queue, and one of its message groups.
+pub(super) struct Fifo {
+    pub(super) queue: String,
+    pub(super) group: String,
 }
 
 impl Fifo {
@@ -257,13 +257,8 @@ impl Fifo {
         let stale = others
             .find(|it| *it != of_other)
             .context("the group has no follower")?;
-        let [one, other] =
-            [stale, leader(operator, GroupId::CLUSTER)?].map(|it| operator.cluster.host(it).ip);
-        let set_link = |operator: &Operator, rule| {
-            operator.cluster.fabric.set(one, other, rule);
-            operator.cluster.fabric.set(other, one, rule);
-        };
-        set_link(operator, LinkRule::passing(Passage::Held));
+        let link = [stale, leader(operator, GroupId::CLUSTER)?];
+        operator.set_link(link, LinkRule::passing(Passage::Held));
         operator.sqs("DeleteQueue", &self.queue, json!({}))?;
         self.create(operator, 0)?;
         self.send(operator, "first")?;
@@ -271,13 +266,13 @@ impl Fifo {
         let contact = std::mem::replace(&mut operator.contact, stale);
         self.send(operator, "second")?;
         operator.contact = contact;
-        set_link(operator, LinkRule::default());
+        operator.set_link(link, LinkRule::default());
         operator.invariants.check_states(&operator.cluster);
         self.expect(operator, &["first", "second"])?;
         operator.settle()
     }
 
-    fn create(&self, operator: &mut Operator, delay_seconds: u32) -> anyhow::Result<()> {
+    pub(super) fn create(&self, operator: &mut Operator, delay_seconds: u32) -> anyhow::Result<()> {
         let attributes = json!({
             "FifoQueue": "true",
             "ContentBasedDeduplication": "true",

@@ -141,6 +141,7 @@ fn scripted_checks_of_groups_pass() {
         "waiting-receivers",
         "dead-letter-poll",
         "spread-queues",
+        "abandoned-home",
         "round-trips",
         "slow-zone",
         "bad-link",

@@ -138,7 +138,7 @@ impl LeaderService {
     }
 
     /// The same for a delivery, which holds up its whole channel. A replica of the cluster's own group that is cut off
-    /// does not learn of a deletion, and takes the home for set back as long as that lasts.
+    /// does not learn of a deletion, and takes the home for set back as long as that lasts. The sender then decides.
     pub(super) fn refuse_delivery_if_set_back(
         &self,
         delivery: &Delivery,
@@ -154,11 +154,12 @@ impl LeaderService {
 
     /// Whether the sender must find out first if a queue was deleted, or if its partition here is yet to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
+        let may_have_forgotten = delivery.destinations().any(|it| self.is_set_back(it))
+            && !is_injected(Bug::ForgottenQueueLooksDeleted);
         self.group.read(|state| {
+            let mut queues = delivery.destinations();
             state.cluster().rules.deliver_to_owners()
-                && delivery
-                    .destinations()
-                    .any(|it| state.lacks_partition_of(it))
+                && (may_have_forgotten || queues.any(|it| state.lacks_partition_of(it)))
                 && !is_injected(Bug::MissingPartitionRefuses)
         })
     }

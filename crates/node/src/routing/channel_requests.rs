@@ -26,8 +26,14 @@ impl Router {
         else {
             return Ok(reply);
         };
+        let sender = self.groups.route(delivery.from).replica();
         for queue in delivery.destinations().collect::<BTreeSet<_>>() {
             let home = self.groups.route_to_queue(queue);
+            // A home that takes itself for set back answers no question about the queue. If it has in fact deleted
+            // the queue, all groups have acknowledged that, the sending one too.
+            if home.id == route.id && sender.iter().any(|it| it.spread_of(queue).is_none()) {
+                continue;
+            }
             if !self.knows_as_spread(route, queue).await?
                 && self.knows_as_spread(home, queue).await?
             {

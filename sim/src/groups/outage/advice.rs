@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use serde_json::json;
 use zonemq_admin::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
 use zonemq_raft::GroupId;
 
 use super::{Outage, ZONES};
-use crate::cluster::HostIndex;
 use crate::groups::operator::Request;
 use crate::script::Scripted;
 
@@ -120,7 +119,7 @@ impl Outage {
     fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<()> {
         (request.destroyed.iter()).try_for_each(|node| self.ensure_destroyed(*node))?;
         let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
-        let mut plan = self.plan(node, request)?;
+        let mut plan = self.operator.recovery_plan(node, request)?;
         self.check_plan(&plan)?;
         self.take_invariants();
         // A plan can grow while it is executed, but only by groups that do not work.
@@ -145,7 +144,7 @@ impl Outage {
                     .emptied
                     .extend(self.operator.cluster.indexes());
             }
-            plan = self.plan(
+            plan = self.operator.recovery_plan(
                 node,
                 &RecoveryRequest {
                     execute: true,
@@ -188,19 +187,6 @@ impl Outage {
                     .extend(gone.filter(|id| Some(id) > known.last()));
             }
         }
-    }
-
-    pub(super) fn plan(
-        &mut self,
-        node: HostIndex,
-        request: &RecoveryRequest,
-    ) -> anyhow::Result<RecoveryPlan> {
-        let response = self
-            .operator
-            .ask(node, Request::Admin("/admin/recovery", json!(request)))??;
-        Ok(serde_json::from_str(
-            response.as_str().context("a response is text")?,
-        )?)
     }
 }
 

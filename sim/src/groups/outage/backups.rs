@@ -312,7 +312,11 @@ impl Outage {
         };
         self.at_copy(&mut copy, |outage| {
             let end = outage.operator.now() + Duration::from_secs(30);
-            while !outage.plan(HostIndex(0), &request)?.is_done() {
+            while !outage
+                .operator
+                .recovery_plan(HostIndex(0), &request)?
+                .is_done()
+            {
                 ensure!(outage.operator.now() < end, "the recovery does not end");
                 outage.operator.pass(Duration::from_millis(300))?;
             }

@@ -1,0 +1,127 @@
+//! The leader of a home is cut off from the cluster's leader, and lacks a spread queue that its replica of the cluster's
+//! own group knows. If the queue was deleted, its messages must not hold up their channel. If the home was abandoned,
+//! they must wait until the queue is restored.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde_json::json;
+use zonemq_admin::diagnosis::RecoveryRequest;
+use zonemq_faults::{LinkRule, Passage};
+use zonemq_raft::GroupId;
+
+use super::operator::Operator;
+use super::spread_queues::Fifo;
+use crate::cluster::HostIndex;
+use crate::invariants::Invariants;
+use crate::script::Scripted;
+
+/// With six nodes, these two groups have none in common.
+const OF_TOPIC: GroupId = GroupId(1);
+const HOME: GroupId = GroupId(2);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns the violations.
+pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 2, 2)?;
+    let fifo = Fifo {
+        queue: operator.name_in(HOME)? + ".fifo",
+        group: operator.message_group_of(HOME)?,
+    };
+    let result = deleted(&mut operator, &fifo)
+        .context("deleted")
+        .and_then(|()| abandoned(&mut operator, &fifo).context("abandoned"));
+    Ok(operator.violations(result))
+}
+
+fn deleted(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
+    let publish = subscribe(operator, fifo)?;
+    let other = operator.name_in(HOME)?;
+    operator.create_queue(&other, &json!({}))?;
+    let leader = operator.cluster.leader_of(HOME);
+    let link = cut_off(operator, leader.context("the home has no leader")?)?;
+    operator.sqs("DeleteQueue", &fifo.queue, json!({}))?;
+    // The home remembers a deletion for a minute.
+    operator.pass(61 * SECOND)?;
+    operator.create_queue(&other, &json!({}))?;
+    operator.sns(&format!("{publish}&MessageDeduplicationId=1&Message=late"))?;
+    let topic = operator.name_in(OF_TOPIC)?;
+    let to_other = operator.subscribe(&topic, &other)?;
+    operator.sns(&format!("{to_other}&Message=behind"))?;
+    expect(operator, &other, "behind")?;
+    operator.set_link(link, LinkRule::default());
+    operator.settle()
+}
+
+fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
+    let publish = subscribe(operator, fifo)?;
+    let lost = operator.hosts_of(HOME);
+    let mut request = RecoveryRequest {
+        destroyed: operator.cluster.voters_of(HOME).into_iter().collect(),
+        execute: true,
+        ..RecoveryRequest::default()
+    };
+    let violations = operator.invariants.take_violations();
+    ensure!(violations.is_empty(), "{violations:?}");
+    operator.kill(&lost);
+    operator.gone.extend(&lost);
+    operator.pass(6 * SECOND)?;
+    // The cluster's own group has lost its majority too, and continues first.
+    operator.recovery_plan(operator.contact, &request)?;
+    operator.pass(6 * SECOND)?;
+    operator.sns(&format!(
+        "{publish}&MessageDeduplicationId=2&Message=waiting"
+    ))?;
+    (request.abandon_groups, request.execute) = ([HOME.0].into(), false);
+    let plan = operator.recovery_plan(operator.contact, &request)?;
+    let node = plan.continued.first().context("the plan is empty")?.node;
+    let successor = operator.cluster.hosts_of(&[node])[0];
+    let link = cut_off(operator, successor)?;
+    request.execute = true;
+    operator.recovery_plan(operator.contact, &request)?;
+    operator.pass(10 * SECOND)?;
+    operator.set_link(link, LinkRule::default());
+    operator.wait_for("the queue is restored", |it| {
+        it.views_of(&fifo.queue).iter().all(Option::is_some)
+    })?;
+    operator.pass(10 * SECOND)?;
+    // The loss of committed entries breaks Raft's invariants once, so they begin anew.
+    operator.invariants = Invariants::default();
+    expect(operator, &fifo.queue, "waiting")
+}
+
+/// Creates, spreads and subscribes the queue. Returns the beginning of a publish.
+fn subscribe(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<String> {
+    fifo.create(operator, 0)?;
+    operator.spread(&fifo.queue)?;
+    let topic = operator.name_in(OF_TOPIC)? + ".fifo";
+    let publish = operator.subscribe(&topic, &fifo.queue)?;
+    operator.settle()?;
+    Ok(format!("{publish}&MessageGroupId={}", fifo.group))
+}
+
+/// Cuts and returns the link between a host and the cluster's leader. The contact reaches both.
+fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostIndex; 2]> {
+    let link = [
+        host,
+        operator.cluster.leader().context("there is no leader")?,
+    ];
+    ensure!(link[0] != link[1], "one node leads both groups");
+    operator.contact = (operator.hosts_of(OF_TOPIC).into_iter())
+        .find(|it| !link.contains(it))
+        .context("there is no third node")?;
+    operator.set_link(link, LinkRule::passing(Passage::Held));
+    // Until requests take the detour.
+    operator.pass(3 * SECOND)?;
+    Ok(link)
+}
+
+fn expect(operator: &mut Operator, queue: &str, body: &str) -> anyhow::Result<()> {
+    let input = json!({"WaitTimeSeconds": 20});
+    let response = operator.sqs("ReceiveMessage", queue, input)?;
+    ensure!(
+        response["Messages"][0]["Body"] == body,
+        "the message {body:?} has not arrived"
+    );
+    Ok(())
+}
