@@ -57,6 +57,9 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
 async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
     let (inspection, router) = (&node.inspection, &node.inspection.router);
+    if let GroupQuery::Relayed(query) = query {
+        return json(&GroupQuery::relay(router, *groups.first()?, query).await?);
+    }
     let replica = |group| router.groups.get(GroupId(group))?.replica();
     let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
     let one = all.first()?.clone();
@@ -106,6 +109,8 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
         GroupQuery::Names => json(&reset::names_in(router, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
+        // Answered above, since it needs no replica.
+        GroupQuery::Relayed(_) => None,
     }
 }
 

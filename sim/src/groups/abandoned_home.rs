@@ -1,6 +1,6 @@
 //! The leader of a home is cut off from the cluster's leader, and lacks a spread queue that its replica of the cluster's
 //! own group knows. If the queue was deleted, its messages must not hold up their channel. If the home was abandoned,
-//! they must wait until the queue is restored.
+//! they must wait until the queue is restored, and the cut must not delay that.
 
 use std::time::Duration;
 
@@ -76,17 +76,16 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     let plan = operator.recovery_plan(operator.contact, &request)?;
     let node = plan.continued.first().context("the plan is empty")?.node;
     let successor = operator.cluster.hosts_of(&[node])[0];
-    let link = cut_off(operator, successor)?;
+    cut_off(operator, successor)?;
     request.execute = true;
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(10 * SECOND)?;
-    operator.set_link(link, LinkRule::default());
-    operator.wait_for("the queue is restored", |it| {
-        it.views_of(&fifo.queue).iter().all(Option::is_some)
-    })?;
-    operator.pass(10 * SECOND)?;
     // The loss of committed entries breaks Raft's invariants once, so they begin anew.
     operator.invariants = Invariants::default();
+    ensure!(
+        operator.views_of(&fifo.queue).iter().all(Option::is_some),
+        "the queue is not restored"
+    );
     expect(operator, &fifo.queue, "waiting")
 }
 

@@ -8,7 +8,7 @@ use axum::http::Uri;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_raft::GroupId;
@@ -62,6 +62,8 @@ pub(crate) enum GroupQuery {
     QueuesOfHomes(Vec<u32>, QueueQuery),
     /// The report on a spread queue, according to a partition outside its home.
     PartitionReport(QueueKey),
+    /// Another query, to be passed on to the leader of the group.
+    Relayed(Value),
 }
 
 impl GroupQuery {
@@ -107,6 +109,29 @@ impl GroupQuery {
                     .await
             }
         }
+    }
+
+    /// The same, but through a neighbour if the link to the group's leader is cut. Earlier releases pass nothing on.
+    pub(crate) async fn ask_with_detour<T: DeserializeOwned, F: Future<Output = T>>(
+        &self,
+        router: &Router,
+        route: &Route,
+        here: impl Fn(Arc<LeaderService>) -> F,
+    ) -> Result<T, Unanswered> {
+        if let Some(via) = router.groups.relay_to(route) {
+            let relayed = GroupQuery::Relayed(json!(self));
+            if let Ok(answer) = relayed.ask_node(router, Some(via), &[route]).await {
+                return Ok(answer);
+            }
+        }
+        self.ask(router, route, here).await
+    }
+
+    /// The leader's answer to a [relayed](GroupQuery::Relayed) query.
+    pub(crate) async fn relay(router: &Router, group: u32, query: Value) -> Option<Value> {
+        let route = router.groups.get(GroupId(group))?;
+        let query: GroupQuery = serde_json::from_value(query).ok()?;
+        query.ask_node(router, route.leader(), &[route]).await.ok()
     }
 
     /// The answer of a queue group that stands in for these homes: it has a partition of all their spread queues.

@@ -48,7 +48,7 @@ impl Groups {
     }
 
     /// The node that passes on the requests for a group, unless they go straight to its leader.
-    pub(super) fn relay_to(&self, route: &Route) -> Option<u64> {
+    pub(crate) fn relay_to(&self, route: &Route) -> Option<u64> {
         let detour = route.current_detour()?;
         (!self.is_direct(route, &self.ways.lock())).then_some(detour.via)
     }

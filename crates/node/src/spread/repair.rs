@@ -67,7 +67,8 @@ async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = router.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
         let route = Some(router.groups.route(group)).filter(|it| router.groups.reaches(it))?;
-        let known = GroupQuery::SpreadQueues.ask(router, route, |it| known_in(router, it));
+        let known =
+            GroupQuery::SpreadQueues.ask_with_detour(router, route, |it| known_in(router, it));
         Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
     let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
@@ -115,14 +116,16 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         return;
     }
     let mut settings: Option<Settings> = None;
-    if let Some((_, group)) = latest {
+    if let Some((newest, group)) = latest {
         let here = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
         let question = GroupQuery::Settings(queue.clone());
         settings = question
-            .ask(router, router.groups.route(group), here)
+            .ask_with_detour(router, router.groups.route(group), here)
             .await
             .ok()
-            .flatten();
+            .flatten()
+            // Another replica may have answered than before.
+            .filter(|it| (it.spread.id, it.spread.revision) >= newest);
         if settings.is_none() {
             return;
         }

@@ -9,7 +9,8 @@ use crate::queues::entry::CatalogEntry;
 /// All that a partition needs to know of its queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Settings {
-    pub(super) spread: Spread,
+    /// The id of the queue, and the revision of these settings.
+    pub spread: Spread,
     pub(super) entry: CatalogEntry,
     /// Whether its policy is from before rules 8, and from before rules 10.
     pub(super) legacy_policy: [bool; 2],
