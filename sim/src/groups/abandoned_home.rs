@@ -76,17 +76,22 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     let plan = operator.recovery_plan(operator.contact, &request)?;
     let node = plan.continued.first().context("the plan is empty")?.node;
     let successor = operator.cluster.hosts_of(&[node])[0];
-    cut_off(operator, successor)?;
+    let link = cut_off(operator, successor)?;
     request.execute = true;
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(10 * SECOND)?;
-    // The loss of committed entries breaks Raft's invariants once, so they begin anew.
-    operator.invariants = Invariants::default();
     ensure!(
         operator.views_of(&fifo.queue).iter().all(Option::is_some),
         "the queue is not restored"
     );
-    expect(operator, &fifo.queue, "waiting")
+    expect(operator, &fifo.queue, "waiting")?;
+    operator.set_link(link, LinkRule::default());
+    operator.wait_for("the home has its voters again", |it| {
+        it.hosts_of(HOME).len() == 3 && it.is_settled()
+    })?;
+    // A recovery gives up committed entries and voters, so the invariants begin anew when it has ended.
+    operator.invariants = Invariants::default();
+    operator.pass(SECOND)
 }
 
 /// Creates, spreads and subscribes the queue. Returns the beginning of a publish.

@@ -155,6 +155,9 @@ impl LeaderService {
     /// Whether the sender must find out first if a queue was deleted, or if its partition here is yet to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
         let may_have_forgotten = delivery.destinations().any(|it| self.is_set_back(it))
+            && self
+                .group
+                .read(|state| state.cluster().rules.ask_senders_about_deletions())
             && !is_injected(Bug::ForgottenQueueLooksDeleted);
         self.group.read(|state| {
             let mut queues = delivery.destinations();

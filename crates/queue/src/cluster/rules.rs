@@ -196,6 +196,11 @@ impl RulesVersion {
         self.0 >= 14
     }
 
+    /// Whether all senders can tell a home if a spread queue that it lacks was deleted.
+    pub fn ask_senders_about_deletions(self) -> bool {
+        self.0 >= 14
+    }
+
     /// Whether a dead letter in a standard queue records when it arrived there.
     pub(crate) fn keep_time_of_move(self) -> bool {
         self.0 >= 14
