@@ -260,6 +260,8 @@ pub(crate) enum GroupCheck {
     SpreadQueues,
     /// Behind a cut link, messages wait for a spread queue whose home was abandoned, but not for a deleted one
     AbandonedHome,
+    /// A transfer of leadership takes one election, although disks are slow
+    SlowTransfer,
     /// Between distant zones, a send and a delivery take one round trip
     RoundTrips,
     /// Leadership leaves a slow zone once, and stays where it is if all links are alike

@@ -225,6 +225,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::BackupOfDifferentMoments
         | Bug::RestoreKeepsClusterId => "groups backup",
         Bug::ForgottenQueueLooksDeleted => "groups abandoned-home",
+        Bug::SuccessorRunsTwice => "groups slow-transfer",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::OutdatedLeaderStays => "groups keys-with-cut-link",
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",

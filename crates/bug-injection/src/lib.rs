@@ -177,6 +177,8 @@ bugs! {
     OutdatedKeysServe = "outdated-keys-serve",
     /// The leader of a queue group keeps leading although a change of access keys cannot reach its node.
     OutdatedLeaderStays = "outdated-leader-stays",
+    /// The election timer of a successor runs on during a transfer of leadership.
+    SuccessorRunsTwice = "successor-runs-twice",
     /// A recovery continues from any replica of a group, not from the one with the longest log.
     RecoveredFromShorterLog = "recovered-from-shorter-log",
     /// A restored data folder calls the addresses that it has stored, where the original cluster may run.

@@ -14,6 +14,7 @@ mod quiet_group;
 mod recovery;
 mod regional;
 mod round_trips;
+mod slow_transfer;
 mod slow_zone;
 mod spread_queues;
 mod stalled_publish;
@@ -85,6 +86,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
         GroupCheck::Balance => regional::check_balance(args.seed)?,
         GroupCheck::UpgradeOrder => upgrade_order::check(args.seed)?,
+        GroupCheck::SlowTransfer => slow_transfer::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
         GroupCheck::AbandonedHome => abandoned_home::check(args.seed)?,

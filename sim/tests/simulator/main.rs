@@ -143,6 +143,7 @@ fn scripted_checks_of_groups_pass() {
         "spread-queues",
         "abandoned-home",
         "round-trips",
+        "slow-transfer",
         "slow-zone",
         "bad-link",
         "resumed-receives",

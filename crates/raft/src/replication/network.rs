@@ -275,6 +275,13 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         {
             return Ok(VoteResponse::new(request.vote, request.last_log_id, true));
         }
+        if request.leadership_transfer {
+            // Again, since a last message of the old leader may have ended the wait.
+            let took = network.log.vote_took();
+            network
+                .machine
+                .update(|it, now| it.await_transfer(now, took));
+        }
         let recorder = &network.peers.me.recorder_of(network.group);
         message_summary::about_vote(recorder, self.target, Service::Vote, &request);
         self.call(Service::Vote, &request, &option).await

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::ready;
 use futures_util::{Stream, StreamExt, stream};
-use openraft::raft::AppendError;
+use openraft::raft::{AppendError, TransferLeaderRequest};
 use tokio::sync::mpsc;
 use zonemq_recording::Objection;
 
@@ -37,7 +37,9 @@ use crate::storage::log_store::LogStore;
 use crate::transport::frame::{FrameContent, Service};
 use crate::transport::responder::{Refusal, RequestStream};
 use crate::transport::send_window::SendWindow;
-use crate::types::{AppendRequest, AppendResult, NodeId, SKIPPED_TERMS, StreamAppendResult, Vote};
+use crate::types::{
+    AppendRequest, AppendResult, NodeId, SKIPPED_TERMS, StreamAppendResult, TypeConfig, Vote,
+};
 
 /// The parts of a group that serve its peers.
 #[derive(Clone, Debug)]
@@ -91,7 +93,12 @@ impl GroupService {
                 ));
             }
             Service::TransferLeader => {
-                let request = codec::decode(&message).map_err(refusal)?;
+                let request: TransferLeaderRequest<TypeConfig> =
+                    codec::decode(&message).map_err(refusal)?;
+                if *request.to_node_id() == self.elections.membership.me {
+                    let (machine, took) = (&self.elections.machine, self.elections.log.vote_took());
+                    machine.update(|it, now| it.await_transfer(now, took));
+                }
                 let handled = raft.handle_transfer_leader(request).await;
                 codec::encode(&handled.map_err(refusal)?)
             }

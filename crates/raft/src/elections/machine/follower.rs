@@ -10,8 +10,9 @@ use zonemq_bug_injection::{Bug, are_election_timers_stopped, is_injected};
 
 use super::{Action, Machine, Phase, Time, View};
 use crate::timing::{
-    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT,
-    MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
+    CANDIDATE_GRACE, CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE,
+    MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP, MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis,
+    pause_before,
 };
 use crate::types::NodeId;
 
@@ -55,6 +56,14 @@ impl Machine {
     /// This node does not run for leader before this time, unless it hears a leader in between.
     pub(crate) fn defer(&mut self, until: Time) {
         self.deferred_until = self.deferred_until.max(until);
+    }
+
+    /// Leadership is being transferred to this node. That election is openraft's, and stores three votes in a row. A
+    /// round that began meanwhile would depose its winner. With votes slower than [`MAX_ROUND_TRIP`], it fails anyway.
+    pub(crate) fn await_transfer(&mut self, now: Time, vote_took: Duration) {
+        if !is_injected(Bug::SuccessorRunsTwice) {
+            self.defer(now + CANDIDATE_GRACE.get() + vote_took.min(MAX_ROUND_TRIP.get()));
+        }
     }
 
     /// From when the leader counts as silent. This is in the future during a pause that it has announced.
