@@ -64,6 +64,8 @@ struct Histories {
     standing: Standing,
     /// Since when this node has been the leader.
     leads_since: Option<Millis>,
+    /// The time of a record that waits for an election, and the term at that time.
+    due: Option<(Millis, u64)>,
 }
 
 /// By run. A copy knows only the queues that have had messages.
@@ -167,6 +169,16 @@ impl QueueHistory {
         all.standing.last_term = term;
         all.standing.led_terms.extend(leads.then_some(term));
         all.leads_since = leads.then(|| all.leads_since.unwrap_or(at));
+    }
+
+    /// Notes that the record for this time has become due in this term.
+    pub(crate) fn note_due(&self, at: Millis, term: u64) {
+        self.0.lock().due = Some((at, term));
+    }
+
+    /// Returns that once, to the caller that makes the record.
+    pub(crate) fn take_due(&self) -> Option<(Millis, u64)> {
+        self.0.lock().due.take()
     }
 
     /// The terms of the moment are those that were noted. Returns whether this node has led in any.

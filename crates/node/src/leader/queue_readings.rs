@@ -99,19 +99,20 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
             .min(now + 2 * step);
         let mut timer = pin!(async {
             sleep(Duration::from_millis(due - now)).await;
-            let on_time = (
-                leader.group.time().now(),
-                leader.group.leadership().borrow().term,
-            );
+            let stamp = leader.group.time().now();
+            let at = Millis((stamp.0 + step / 10) / step * step);
+            let term = leader.group.leadership().borrow().term;
+            leader.queue_history.note_due(at, term);
             let elected = async {
                 while !leader.knows_its_queues() {
                     sleep(LEADER_CHECK).await;
                 }
             };
             let _ = timeout(LEADER_TIMEOUT, elected).await;
-            on_time
+            (stamp, at)
         });
-        let (stamp, term) = loop {
+        let stamp;
+        (stamp, at) = loop {
             leader.note_term();
             tokio::select! {
                 biased;
@@ -119,12 +120,8 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
                 on_time = &mut timer => break on_time,
             }
         };
-        at = Millis((stamp.0 + step / 10) / step * step);
-        if leader.record_queues(at, false) {
+        if leader.make_due_record() {
             has_led.notify_one();
-        }
-        if leadership.borrow().term != term {
-            leader.queue_history.forget_first_term();
         }
         leader.message_counters.events.expire(stamp);
         let exists = |topic: &_| leader.group.read(|it| it.topics().get(topic).is_some());
@@ -144,9 +141,23 @@ impl LeaderService {
 
     /// Makes the next record now, because the replica stops.
     pub(crate) fn end_history(&self) {
+        self.make_due_record();
         self.note_term();
         let at = self.group.time().now().0.next_multiple_of(STEP_MILLIS);
         self.record_queues(Millis(at), true);
+    }
+
+    /// Returns whether a record was due, and this node has led since the one before.
+    fn make_due_record(&self) -> bool {
+        let Some((at, term)) = self.queue_history.take_due() else {
+            return false;
+        };
+        self.note_term();
+        let has_led = self.record_queues(at, false);
+        if self.group.leadership().borrow().term != term {
+            self.queue_history.forget_first_term();
+        }
+        has_led
     }
 
     fn note_term(&self) {

@@ -81,7 +81,12 @@ pub(crate) struct ReplicaPeriods {
 }
 
 /// The period with this start in each run of the replicas of a group, from its fullest copy.
-fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> {
+/// A run without a number goes by the position of its replica.
+fn by_run(
+    replicas: &[ReplicaPeriods],
+    group: u32,
+    start: u64,
+) -> BTreeMap<Result<u64, usize>, &Period> {
     let fullness = |it: &Period| {
         (
             it.moved.sent + it.moved.received + it.moved.deleted,
@@ -103,7 +108,18 @@ fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> 
             }
         }
     }
-    runs.into_values().collect()
+    runs
+}
+
+fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> {
+    by_run(replicas, group, start).into_values().collect()
+}
+
+/// The next period of the runs that have recorded this one to its end. That of any other can hold counts of this one.
+fn following(replicas: &[ReplicaPeriods], group: u32, start: u64, end: u64) -> Vec<&Period> {
+    let (this, mut next) = (by_run(replicas, group, start), by_run(replicas, group, end));
+    next.retain(|run, _| this.get(run).is_some_and(|it| it.until >= end * 1000));
+    next.into_values().collect()
 }
 
 /// The replica that knew most at the end of a period. `None` if none had a leader, since others may have had one.
@@ -119,8 +135,9 @@ fn best<'p>(periods: &[&'p Period]) -> Option<&'p Period> {
     })
 }
 
-/// Whether the leader of each term of a group has recorded it to its end, or to the time `until`.
-fn is_complete(periods: &[&Period], until: u64) -> bool {
+/// Whether the leader of each term of a group has recorded it to its end, or to the time `until`. Replicas make their
+/// records at slightly different moments, so the periods before and after show where a term at the boundary was counted.
+fn is_complete([before, periods, after]: [&[&Period]; 3], until: u64) -> bool {
     let standings = || periods.iter().map(|it| &it.standing);
     let end = periods.iter().map(|it| it.until).fold(until, u64::max);
     let mut at_end = periods.iter().filter(|it| it.until == end);
@@ -140,7 +157,20 @@ fn is_complete(periods: &[&Period], until: u64) -> bool {
         })
     };
     let first = standings().filter_map(|it| it.first_term).min();
-    first.is_some_and(|first| (first.max(1)..=last).all(is_counted))
+    let has_ended_before = |term| {
+        let mut earlier = before.iter().map(|it| &it.standing);
+        term < last
+            && earlier.any(|it| it.led_terms.contains(&term) && (it.last_term > term || it.is_last))
+    };
+    let begins_after = |term| {
+        let mut later = after.iter().map(|it| &it.standing);
+        Some(term) > first
+            && later
+                .any(|it| it.led_terms.contains(&term) && it.first_term.is_some_and(|it| it < term))
+    };
+    first.is_some_and(|first| {
+        (first.max(1)..=last).all(|it| is_counted(it) || has_ended_before(it) || begins_after(it))
+    })
 }
 
 /// The starts of the periods of this length that should have a record by the time `due`, and of all that have one.
@@ -205,9 +235,11 @@ pub(crate) fn combine(
                 received: sum(|it| it.moved.received),
                 deleted: sum(|it| it.moved.deleted),
                 duplicates: sum(|it| it.duplicates),
-                is_complete: groups
-                    .iter()
-                    .all(|it| is_complete(it, due.min(start * 1000 + millis))),
+                is_complete: partitions.iter().zip(&groups).all(|(group, periods)| {
+                    let before = of_runs(replicas, *group, start.wrapping_sub(millis / 1000));
+                    let after = following(replicas, *group, start, start + millis / 1000);
+                    is_complete([&before, periods, &after], due.min(start * 1000 + millis))
+                }),
             }),
         })
     };
@@ -283,6 +315,35 @@ mod tests {
             (period.until, period.standing.is_last) = (55_000, is_last);
             assert_eq!(sent(&[ended]), Some((3, is_last)));
         }
+    }
+
+    #[test]
+    fn transfer_at_the_boundary_of_two_periods_leaves_both_complete() {
+        let both = |mut first: ReplicaPeriods, second: ReplicaPeriods| {
+            let period = Period {
+                until: 120_000,
+                ..second.periods[&0].clone()
+            };
+            first.periods.insert(60, period);
+            first
+        };
+        let are_complete = |replicas: &[ReplicaPeriods]| -> Vec<bool> {
+            let samples = combine(replicas, 0, &[0], 60, Millis(122_000));
+            samples
+                .iter()
+                .map(|it| it.flow.is_some_and(|it| it.is_complete))
+                .collect()
+        };
+        // The old leader makes its first record after the transfer, and its successor before.
+        let old = || both(replica(Some(1), 2, &[1], 3), replica(None, 2, &[], 0));
+        let new = || both(replica(Some(1), 1, &[], 0), replica(Some(1), 2, &[2], 4));
+        assert_eq!(are_complete(&[old(), new()]), [true, true]);
+        assert_eq!(are_complete(&[old()]), [false, false]);
+        let crashed = replica(Some(1), 1, &[1], 3);
+        assert_eq!(are_complete(&[crashed, new()]), [true, false]);
+        let mut paused = new();
+        paused.periods.get_mut(&0).unwrap().until = 55_000;
+        assert!(!are_complete(&[old(), paused])[0]);
     }
 
     #[test]
