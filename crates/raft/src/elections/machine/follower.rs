@@ -62,7 +62,7 @@ impl Machine {
     /// round that began meanwhile would depose its winner. With votes slower than [`MAX_ROUND_TRIP`], it fails anyway.
     pub(crate) fn await_transfer(&mut self, now: Time, vote_took: Duration) {
         if !is_injected(Bug::SuccessorRunsTwice) {
-            self.defer(now + CANDIDATE_GRACE.get() + vote_took.min(MAX_ROUND_TRIP.get()));
+            self.defer(now + CANDIDATE_GRACE.get() + 2 * vote_took.min(MAX_ROUND_TRIP.get()));
         }
     }
 
