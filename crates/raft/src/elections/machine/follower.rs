@@ -10,9 +10,8 @@ use zonemq_bug_injection::{Bug, are_election_timers_stopped, is_injected};
 
 use super::{Action, Machine, Phase, Time, View};
 use crate::timing::{
-    CANDIDATE_GRACE, CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE,
-    MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP, MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis,
-    pause_before,
+    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT,
+    MAX_ROUND_TRIP, MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
 };
 use crate::types::NodeId;
 
@@ -62,7 +61,7 @@ impl Machine {
     /// round that began meanwhile would depose its winner. With votes slower than [`MAX_ROUND_TRIP`], it fails anyway.
     pub(crate) fn await_transfer(&mut self, now: Time, vote_took: Duration) {
         if !is_injected(Bug::SuccessorRunsTwice) {
-            self.defer(now + CANDIDATE_GRACE.get() + 2 * vote_took.min(MAX_ROUND_TRIP.get()));
+            self.on_vote_stored(now, vote_took.min(MAX_ROUND_TRIP.get()));
         }
     }
 
