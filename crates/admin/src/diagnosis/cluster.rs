@@ -135,21 +135,22 @@ fn next_steps(
     {
         steps.push(NextStep::FreeSpace);
     }
-    let usable = reports
-        .members()
-        .iter()
-        .filter(|it| !is_drained(it))
-        .count();
-    if reports.was_replicated() && usable < SAFE_COPIES {
-        steps.push(NextStep::AddNodes {
-            count: SAFE_COPIES - usable,
-        });
-    }
+    steps.extend(add_nodes(reports));
     let is_degraded = groups.iter().any(|it| it.state != GroupState::Available);
     if steps.is_empty() && is_degraded && reports.without_key().is_empty() {
         steps.push(NextStep::Wait);
     }
     steps
+}
+
+/// Counts zones and not nodes, because the leader gives no votes that would put a majority into one of two zones.
+fn add_nodes(reports: &Reports<'_>) -> Option<NextStep> {
+    let usable = || reports.members().iter().filter(|it| !is_drained(it));
+    let voters = usable().filter(|it| should_vote(it)).count();
+    let zones: BTreeSet<&str> = usable().map(|it| it.zone.as_str()).collect();
+    let count = SAFE_COPIES.saturating_sub(zones.len());
+    (reports.was_replicated() && voters < SAFE_COPIES && count > 0)
+        .then_some(NextStep::AddNodes { count })
 }
 
 fn restore_key(reports: &Reports<'_>) -> Option<NextStep> {

@@ -238,6 +238,22 @@ fn single_copy_is_degraded_only_if_the_cluster_had_three() {
 }
 
 #[test]
+fn cluster_with_one_voter_needs_a_node_for_each_missing_zone() {
+    let steps = |groups: &[&[u64]], zones| {
+        let mut statuses = cluster(groups, zones);
+        for status in &mut statuses {
+            status.was_replicated = true;
+        }
+        diagnose(&statuses).next_steps
+    };
+    let add = |count| [NextStep::AddNodes { count }];
+    assert_eq!(steps(&[&[1], &[2]], 1), add(2));
+    assert_eq!(steps(&[&[1], &[2], &[3]], 2), add(1));
+    assert_eq!(steps(&[&[1], &[2], &[3]], 3), [NextStep::Wait]);
+    assert_eq!(steps(&[&[1, 2, 3]], 1), []);
+}
+
+#[test]
 fn original_is_not_blamed_for_a_restored_node_at_one_of_its_addresses() {
     let mut statuses = cluster(&[&[1, 2, 3]], 3);
     for status in &mut statuses {
