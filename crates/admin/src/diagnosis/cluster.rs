@@ -143,13 +143,19 @@ fn next_steps(
     steps
 }
 
-/// Counts zones and not nodes, because the leader gives no votes that would put a majority into one of two zones.
+/// Counts zones and not nodes, because one of two zones would have most votes. Three nodes in a single zone are a
+/// whole cluster, whose votes the leader does not move.
 fn add_nodes(reports: &Reports<'_>) -> Option<NextStep> {
     let usable = || reports.members().iter().filter(|it| !is_drained(it));
-    let voters = usable().filter(|it| should_vote(it)).count();
-    let zones: BTreeSet<&str> = usable().map(|it| it.zone.as_str()).collect();
-    let count = SAFE_COPIES.saturating_sub(zones.len());
-    (reports.was_replicated() && voters < SAFE_COPIES && count > 0)
+    let zones: Vec<&str> = usable().map(|it| it.zone.as_str()).collect();
+    let voters = usable().filter(|it| should_vote(it));
+    let zones_of_voters: Vec<&str> = voters.map(|it| it.zone.as_str()).collect();
+    let distinct = |zones: &[&str]| zones.iter().collect::<BTreeSet<_>>().len();
+    let is_single_zone = [&zones, &zones_of_voters]
+        .iter()
+        .any(|it| it.len() >= SAFE_COPIES && distinct(it) == 1);
+    let count = SAFE_COPIES.saturating_sub(distinct(&zones));
+    (reports.was_replicated() && !is_single_zone && count > 0)
         .then_some(NextStep::AddNodes { count })
 }
 

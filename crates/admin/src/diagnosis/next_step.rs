@@ -44,7 +44,7 @@ pub enum NextStep {
         /// The other nodes with data.
         original: BTreeSet<u64>,
     },
-    /// Add nodes, because a recovery has left fewer than three voters and zones.
+    /// Add nodes, because a recovery has left fewer than three zones.
     AddNodes {
         /// How many.
         count: usize,

@@ -238,7 +238,7 @@ fn single_copy_is_degraded_only_if_the_cluster_had_three() {
 }
 
 #[test]
-fn cluster_with_one_voter_needs_a_node_for_each_missing_zone() {
+fn recovered_cluster_needs_a_node_for_each_missing_zone() {
     let steps = |groups: &[&[u64]], zones| {
         let mut statuses = cluster(groups, zones);
         for status in &mut statuses {
@@ -250,6 +250,8 @@ fn cluster_with_one_voter_needs_a_node_for_each_missing_zone() {
     assert_eq!(steps(&[&[1], &[2]], 1), add(2));
     assert_eq!(steps(&[&[1], &[2], &[3]], 2), add(1));
     assert_eq!(steps(&[&[1], &[2], &[3]], 3), [NextStep::Wait]);
+    assert_eq!(steps(&[&[1, 2, 3]], 2), add(1));
+    assert_eq!(steps(&[&[1], &[2], &[3]], 1), [NextStep::Wait]);
     assert_eq!(steps(&[&[1, 2, 3]], 1), []);
 }
 

@@ -110,7 +110,14 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
         return Err(PlanError::HasNoVote(id));
     }
     let count = voters_after(change, voters, loses_vote.is_some(), &eligible);
-    let after = choose(&eligible, count);
+    let mut after = choose(&eligible, count, Prefer::Voters);
+    // A recovery has to use the nodes that are left, in whatever zones they are.
+    if change == Change::Grow && crowding(&before).is_some() {
+        let balanced = choose(&eligible, count, Prefer::Zones);
+        if crowding(&balanced).is_none() {
+            after = balanced;
+        }
+    }
     if let Some(leaving) = loses_vote
         // Two voters are no safer than three of which one is down.
         && (after.len() < count || (count < 3 && voters > 2))
@@ -148,7 +155,7 @@ pub(super) fn without_destroyed(
     if voters().any(|it| destroyed.contains(&it.id)) && count.is_multiple_of(2) {
         count = count.saturating_sub(1);
     }
-    let after = choose(&eligible, count);
+    let after = choose(&eligible, count, Prefer::Voters);
     let mut wanted = difference(nodes, &after, None, Change::Grow).wanted;
     wanted.retain(|(id, _)| !destroyed.contains(id));
     let gone = nodes.iter().filter(|it| destroyed.contains(&it.id));
@@ -178,14 +185,15 @@ fn check(before: &[&MemberStatus], after: &[&MemberStatus]) -> Result<(), PlanEr
     if answering * 2 <= voters {
         return Err(PlanError::NoMajorityLeft { answering, voters });
     }
-    let risk = |nodes: &[&MemberStatus]| {
-        let risk = zone_risk(nodes.iter().map(|node| node.zone.as_str()));
-        risk.filter(|risk| matches!(risk, ZoneRisk::Crowded { .. }))
-    };
-    match risk(after) {
-        Some(unbalanced) if risk(before).is_none() => Err(PlanError::Unbalanced(unbalanced)),
+    match crowding(after) {
+        Some(unbalanced) if crowding(before).is_none() => Err(PlanError::Unbalanced(unbalanced)),
         _ => Ok(()),
     }
+}
+
+fn crowding(voters: &[&MemberStatus]) -> Option<ZoneRisk> {
+    let risk = zone_risk(voters.iter().map(|node| node.zone.as_str()));
+    risk.filter(|risk| matches!(risk, ZoneRisk::Crowded { .. }))
 }
 
 /// The number of voters after a change: as before, or more if there are enough nodes and zones. After the removal of
@@ -210,8 +218,19 @@ fn voters_after(
     }
 }
 
-/// Keeps current voters. Then prefers zones with few voters, and nodes that respond.
-fn choose<'n>(eligible: &[&'n MemberStatus], count: usize) -> Vec<&'n MemberStatus> {
+/// What counts first in the choice of voters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Prefer {
+    Voters,
+    Zones,
+}
+
+/// Prefers current voters and zones with few voters, and then nodes that respond.
+fn choose<'n>(
+    eligible: &[&'n MemberStatus],
+    count: usize,
+    prefer: Prefer,
+) -> Vec<&'n MemberStatus> {
     let mut chosen: Vec<&MemberStatus> = Vec::new();
     let mut in_zone: BTreeMap<&str, usize> = BTreeMap::new();
     while chosen.len() < count {
@@ -221,7 +240,8 @@ fn choose<'n>(eligible: &[&'n MemberStatus], count: usize) -> Vec<&'n MemberStat
         let next = left.min_by_key(|node| {
             let voters_in_zone = in_zone.get(node.zone.as_str()).copied().unwrap_or(0);
             let is_new = node.wanted != NodeRole::Voter;
-            (is_new, voters_in_zone, !node.answers, node.id)
+            let comes_last = is_new && prefer == Prefer::Voters;
+            (comes_last, voters_in_zone, is_new, !node.answers, node.id)
         });
         let Some(next) = next else { break };
         *in_zone.entry(&next.zone).or_default() += 1;
@@ -284,6 +304,20 @@ mod tests {
         assert_eq!(after, [(5, voter), (6, voter), (2, None), (3, None)]);
         let after = without_destroyed(&nodes("1a 2b! 3c! 4a?"), &[2, 3].into());
         assert_eq!(after, [(2, None), (3, None)]);
+    }
+
+    #[test]
+    fn zone_with_most_votes_gives_one_to_a_node_in_a_third_zone() {
+        for (spec, expected) in [
+            ("1a 2a 3b 4c?", [1, 3, 4]),
+            ("1a! 2a 3b 4c?", [2, 3, 4]),
+            ("1a? 2a 3a 4b 5c?", [2, 4, 5]),
+            ("1a 2a 3b 4b?", [1, 2, 3]),
+            ("1a 2a 3b 4c?!", [1, 2, 3]),
+            ("1a 2a 3b 4c-", [1, 2, 3]),
+        ] {
+            assert_eq!(voters(spec, Change::Grow), Ok(expected.into()), "{spec}");
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use serde_json::json;
 use zonemq_admin::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
+use zonemq_node::{ZoneRisk, zone_risk};
 use zonemq_raft::GroupId;
 
 use super::{Outage, ZONES};
@@ -19,12 +20,16 @@ const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 impl Outage {
     pub(super) fn follow_until_whole(&mut self) -> anyhow::Result<()> {
         let end = self.operator.now() + WHOLE_WITHIN;
-        while self.follow_one_step()? || !self.operator.is_settled() {
+        while self.follow_one_step()?
+            || !self.operator.is_settled()
+            || self.crowded_group().is_some()
+        {
             if self.operator.now() > end {
                 let (diagnosis, cluster) = (self.diagnose()?, &self.operator.cluster);
                 let groups: Vec<String> =
                     diagnosis.groups.iter().map(ToString::to_string).collect();
                 let unsettled = cluster.unsettled_queue_group(&self.operator.gone);
+                let unsettled = unsettled.or_else(|| self.crowded_group());
                 bail!(
                     "the cluster is not whole: {groups:?}; {unsettled:?}; {}",
                     cluster.describe_positions()
@@ -34,6 +39,22 @@ impl Outage {
         }
         self.operator.contact = self.best_node()?;
         Ok(())
+    }
+
+    /// Describes a group that has most of its votes in a minority of its zones.
+    fn crowded_group(&self) -> Option<String> {
+        let operator = &self.operator;
+        operator.groups().into_iter().find_map(|group| {
+            let mut voters = operator.hosts_of(group);
+            // After a recovery, a new node can have the id of a destroyed one.
+            voters.retain(|it| !operator.gone.contains(it));
+            let risk = zone_risk(
+                voters
+                    .iter()
+                    .map(|it| operator.cluster.host(*it).zone.as_str()),
+            )?;
+            matches!(risk, ZoneRisk::Crowded { .. }).then(|| format!("group {}: {risk}", group.0))
+        })
     }
 
     /// Returns `false` if there is no step.
