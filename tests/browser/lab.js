@@ -58,6 +58,13 @@ async function untilAllAgree(cluster, page, queues, stopped) {
 async function agreesWithEachFault(cluster, queues, targets) {
   const page = await cluster.open("lab", { height: 800 });
   await page.getByRole("button", { name: "Stop" }).click();
+  // A page that becomes shorter scrolls back, so its last position says too little.
+  await page.evaluate(() => {
+    window.scrolledBy = 0;
+    addEventListener("scroll", () => {
+      window.scrolledBy = Math.max(window.scrolledBy, window.scrollY);
+    });
+  });
   const all = new Set();
   for (const target of targets) {
     await page.getByRole("combobox", { name: "Target" }).selectOption(target);
@@ -74,7 +81,8 @@ async function agreesWithEachFault(cluster, queues, targets) {
       const stopped = queues.filter((queue) => predicted.includes(queue));
       await untilAllAgree(cluster, page, queues, stopped);
       for (const queue of stopped) all.add(queue);
-      assert.equal(await page.evaluate(() => window.scrollY), 0, "the result needs no scrolling");
+      const scrolled = await page.evaluate(() => Math.max(window.scrolledBy, window.scrollY));
+      assert.equal(scrolled, 0, "the result needs no scrolling");
       await page.getByRole("button", { name: "Heal all" }).click();
       await page.locator("#faults li").waitFor({ state: "detached" });
       await page.locator("#state .available").waitFor();

@@ -38,7 +38,9 @@ async function inject({ words, effects }) {
   say(byId("predicted"), predicted);
   before = leaders();
   await tell(breakIt({ words, effects }, left), "Fault applied.");
-  byId("outlook").scrollIntoView({ block: "nearest" });
+  drawFaults();
+  // Not the whole card: it repeats the prediction, which can be too long for the window.
+  byId("observed").scrollIntoView({ block: "nearest" });
 }
 
 const makeAct = () =>
