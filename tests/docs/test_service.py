@@ -168,10 +168,11 @@ def wait_until_copied(machine: Machine) -> None:
 
 
 def give_key(machine: Machine, key: str) -> None:
-    """Has systemd hand the cluster's key to the service, as the page about security says."""
-    (drop_in,) = (block for block in blocks("security", "ini") if "LoadCredential" in block)
+    """Has systemd hand the cluster's key to the service, as the page about installation says."""
+    (install,) = re.findall(r"`(install -m .*?)`", page("install"))
+    (drop_in,) = (block for block in blocks("install", "ini") if "LoadCredential" in block)
     folder = "/etc/systemd/system/zonemq.service.d"
-    machine.types(f"install -m 600 {key} /etc/zonemq/cluster.key; mkdir {folder}")
+    machine.types(f"{install.replace('cluster.key', key)}; mkdir {folder}")
     machine.types(f"printf %s {shlex.quote(drop_in)} >{folder}/override.conf")
 
 
