@@ -213,6 +213,16 @@ describe("console", () => {
     await close(page);
   });
 
+  test("a fault that is refused shows the reason, and no outcome", async () => {
+    const page = await open("lab");
+    await page.getByRole("button", { name: "Stop" }).click();
+    await page.route("**/console/faults", (route) => route.fulfill({ status: 403, body: "not an operator" }));
+    await page.getByRole("button", { name: "Cut it off" }).click();
+    await page.locator("#lab-said", { hasText: "not an operator" }).waitFor();
+    assert.ok(await page.locator("#outcome").evaluate((it) => it.hidden));
+    await cluster.close(page, 403);
+  });
+
   test("two labs do not take each other's messages, and leave no queue behind", async () => {
     const queues = async () => (await cluster.sqs("ListQueues", { QueueNamePrefix: "lab" })).QueueUrls ?? [];
     const before = await queues();

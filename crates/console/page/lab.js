@@ -16,6 +16,7 @@ let predictedFor = "";
 // The leaders before the last fault.
 let before = null;
 
+// Returns whether the node has accepted the request.
 async function tell(request, done) {
   try {
     const { missed } = await request;
@@ -24,8 +25,10 @@ async function tell(request, done) {
       missed.length === 0 ? done : missed.join("; "),
       missed.length === 0 ? "quiet" : "bad",
     );
+    return true;
   } catch (error) {
     say(byId("lab-said"), error.message, "bad");
+    return false;
   }
 }
 
@@ -37,10 +40,11 @@ async function inject({ words, effects }) {
   );
   say(byId("predicted"), predicted);
   before = leaders();
-  await tell(breakIt({ words, effects }, left), "Fault applied.");
+  const isApplied = await tell(breakIt({ words, effects }, left), "Fault applied.");
+  if (!isApplied) before = null;
   drawFaults();
   // Not the whole card: it repeats the prediction, which can be too long for the window.
-  byId("observed").scrollIntoView({ block: "nearest" });
+  byId(isApplied ? "observed" : "lab-said").scrollIntoView({ block: "nearest" });
 }
 
 const makeAct = () =>
