@@ -197,7 +197,7 @@ def test_the_service_restarts_until_its_address_and_port_are_available(
     until_it_serves(machine, "http://10.0.0.9:9324")
 
 
-def test_three_machines_with_the_service_form_a_cluster_as_documented(
+def test_three_machines_with_the_service_form_and_restore_a_cluster_as_documented(
     machine: Machine,
 ) -> None:
     (make_key, *_) = (block for block in blocks("operate", "sh") if "zonemq cluster-key" in block)
@@ -228,6 +228,27 @@ def test_three_machines_with_the_service_form_a_cluster_as_documented(
         # Clients of a cluster with a key must sign.
         load = machine.run("zonemq bench send --endpoint http://10.0.0.2:9324")
         assert "refused with 403" in load.stdout
+
+        restore_twice(machines)
+
+
+def restore_twice(machines: dict[int, Machine]) -> None:
+    """Backs up the cluster of these machines, and restores it on them."""
+    backup, _, restore = blocks("recover")
+    first, endpoint = machines[1], "--endpoint http://10.0.0.1:9324"
+    first.types(f"zonemq send orders before-the-backup --create {endpoint}")
+    first.types(backup)
+    stop, move, _, start = restore.splitlines()
+    for _ in range(2):
+        first.types(f"zonemq send orders after-the-backup {endpoint}")
+        for each in machines.values():
+            each.types(stop)
+        for each in machines.values():
+            each.types(restore if each is first else f"{stop}; {move}; {start}")
+        for number, each in machines.items():
+            until_it_serves(each, f"http://10.0.0.{number}:9324")
+        shown = machines[3].types("zonemq peek orders --endpoint http://10.0.0.3:9324")
+        assert re.findall(r"\w+-the-backup", shown) == ["before-the-backup"]
 
 
 def test_the_service_can_read_the_data_of_a_node_that_ran_as_root(
