@@ -216,10 +216,16 @@ describe("console", () => {
   test("a fault that is refused shows the reason, and no outcome", async () => {
     const page = await open("lab");
     await page.getByRole("button", { name: "Stop" }).click();
-    await page.route("**/console/faults", (route) => route.fulfill({ status: 403, body: "not an operator" }));
-    await page.getByRole("button", { name: "Cut it off" }).click();
-    await page.locator("#lab-said", { hasText: "not an operator" }).waitFor();
-    assert.ok(await page.locator("#outcome").evaluate((it) => it.hidden));
+    const nodes = cluster.nodes.map(({ id }) => ({ id, done: false, why: "too many faults" }));
+    for (const [reason, response] of [
+      ["not an operator", { status: 403, body: "not an operator" }],
+      ["too many faults", { json: { number: 1, nodes } }],
+    ]) {
+      await page.route("**/console/faults", (route) => route.fulfill(response), { times: 1 });
+      await page.getByRole("button", { name: "Cut it off" }).click();
+      await page.locator("#lab-said", { hasText: reason }).waitFor();
+      assert.ok(await page.locator("#outcome").evaluate((it) => it.hidden), reason);
+    }
     await cluster.close(page, 403);
   });
 

@@ -14,7 +14,7 @@ export function isolated(node) {
   return others.flatMap((other) => both(node, other, HELD));
 }
 
-// The number of what was broken or mended, and why some nodes did not hear of it.
+// The number of what was broken or mended, whether any node accepted it, and why some nodes did not hear of it.
 async function tellAll(method, path, body) {
   const answer = await fetch(path, {
     method,
@@ -23,7 +23,7 @@ async function tellAll(method, path, body) {
   });
   if (!answer.ok) throw new Error(await answer.text());
   const { number, nodes } = await answer.json();
-  return { number, missed: nodes.filter((node) => !node.done).map((node) => `n${node.id}: ${node.why}`) };
+  return { number, isAccepted: nodes.some((node) => node.done), missed: nodes.filter((node) => !node.done).map((node) => `n${node.id}: ${node.why}`) };
 }
 
 // { words, effects }, which ends by itself after so many milliseconds, if it is not undone.

@@ -16,16 +16,16 @@ let predictedFor = "";
 // The leaders before the last fault.
 let before = null;
 
-// Returns whether the node has accepted the request.
+// Returns whether any node has accepted the request.
 async function tell(request, done) {
   try {
-    const { missed } = await request;
+    const { isAccepted, missed } = await request;
     say(
       byId("lab-said"),
       missed.length === 0 ? done : missed.join("; "),
       missed.length === 0 ? "quiet" : "bad",
     );
-    return true;
+    return isAccepted;
   } catch (error) {
     say(byId("lab-said"), error.message, "bad");
     return false;
