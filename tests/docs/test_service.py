@@ -93,7 +93,10 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     send(machine, "after the backup")
     assert "orders" in machine.types(trial)
     give_key(machine, "cluster.key")
-    machine.types(restore)
+    machine.types("systemctl stop zonemq")
+    # As pasted into a shell, which goes on after an error. The second `mv` finds nothing to move.
+    assert machine.run(f"set +e; {restore.replace('monday', 'missing')}").returncode != 0
+    machine.types(f"set +e; {restore}")
     until_it_serves(machine)
     assert bodies(machine) == ["before the backup"]
 
@@ -238,13 +241,13 @@ def restore_twice(machines: dict[int, Machine]) -> None:
     first, endpoint = machines[1], "--endpoint http://10.0.0.1:9324"
     first.types(f"zonemq send orders before-the-backup --create {endpoint}")
     first.types(backup)
-    stop, move, _, start = restore.splitlines()
+    move, _, start = restore.splitlines()
     for _ in range(2):
         first.types(f"zonemq send orders after-the-backup {endpoint}")
         for each in machines.values():
-            each.types(stop)
+            each.types("systemctl stop zonemq")
         for each in machines.values():
-            each.types(restore if each is first else f"{stop}; {move}; {start}")
+            each.types(restore if each is first else f"{move}; {start}")
         for number, each in machines.items():
             until_it_serves(each, f"http://10.0.0.{number}:9324")
         shown = machines[3].types("zonemq peek orders --endpoint http://10.0.0.3:9324")
