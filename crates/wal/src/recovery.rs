@@ -200,9 +200,15 @@ impl<W: World> Recovery<'_, W> {
     /// Reads the start of each segment. If the newest one is missing, an empty one takes its place.
     async fn read_starts(&self, ids: Vec<SegmentId>) -> Result<VecDeque<SegmentStart>, OpenError> {
         let marked = self.losses.marked_header();
+        // After a crash between the start of a segment and its mark, the mark has no copy of its header.
+        let unmarked = match (marked, &ids[..]) {
+            (Some(marked), [.., previous, last]) if *previous == marked.id => Some(*last),
+            _ => None,
+        };
         let mut segments = VecDeque::new();
         for id in ids {
-            segments.push_back(self.files.read_start(id, marked).await?);
+            let may_lack_header = Some(id) == unmarked;
+            segments.push_back(self.files.read_start(id, marked, may_lack_header).await?);
         }
         let missing = match (marked, segments.back()) {
             (Some(marked), last) if Some(marked.id) > last.map(SegmentStart::id) => Some(marked),

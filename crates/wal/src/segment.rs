@@ -82,6 +82,20 @@ impl SegmentHeader {
         SegmentHeader { id, salt }
     }
 
+    /// Takes the place of a header that is lost. No record is written to such a segment.
+    pub(crate) fn placeholder(id: SegmentId) -> Self {
+        SegmentHeader { id, salt: 0 }
+    }
+
+    pub(crate) fn is_placeholder(&self) -> bool {
+        *self == Self::placeholder(self.id)
+    }
+
+    /// Whether this is the header of a file, or the placeholder for it.
+    pub(crate) fn stands_for(&self, file: SegmentHeader) -> bool {
+        *self == file || *self == Self::placeholder(file.id)
+    }
+
     /// Random, so it identifies the file.
     pub(crate) fn salt(&self) -> u64 {
         self.salt

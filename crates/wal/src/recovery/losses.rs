@@ -68,7 +68,7 @@ impl Losses {
     pub(super) fn marked_length(&self, header: SegmentHeader) -> Option<u64> {
         let marked = self.mark.iter().map(|mark| &mark.segment);
         let mut marked = marked.chain(&self.earlier);
-        Some(marked.find(|it| it.header == header)?.length)
+        Some(marked.find(|it| it.header.stands_for(header))?.length)
     }
 
     /// Adds a damaged place.
@@ -94,7 +94,7 @@ impl Losses {
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
         if self.damage.iter().all(|it| it.segment != header.id) {
             let before = self.earlier.len();
-            self.earlier.retain(|it| it.header != header);
+            self.earlier.retain(|it| !it.header.stands_for(header));
             self.is_restored |= self.earlier.len() < before;
         }
     }

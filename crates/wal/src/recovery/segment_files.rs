@@ -95,11 +95,13 @@ impl<D: Disk> SegmentFiles<'_, D> {
         self.disk.open(&self.path(id), mode).await
     }
 
-    /// Reads the start of a segment. `marked` is the header in the end mark, which serves as a third copy.
+    /// Reads the start of a segment. `marked` is the header in the end mark, which serves as a third copy. If no
+    /// copy is left, a segment that `may_lack_header` gets a placeholder.
     pub(super) async fn read_start(
         &self,
         id: SegmentId,
         marked: Option<SegmentHeader>,
+        may_lack_header: bool,
     ) -> Result<SegmentStart, OpenError> {
         let path = self.path(id);
         let load = async {
@@ -113,11 +115,14 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let (file, length, begin) = load.await.map_err(self.error(id))?;
         let marked = marked.filter(|header| header.id == id);
         let (header, header_is_intact) = match (SegmentHeader::decode(id, &begin), marked) {
-            (Ok((found, _)), Some(marked)) if found != marked => {
+            (Ok((found, _)), Some(marked)) if !marked.stands_for(found) => {
                 return Err(OpenError::ForeignSegment { path });
             }
             (Ok(decoded), _) => decoded,
             (Err(HeaderError::NotASegment), Some(marked)) => (marked, false),
+            (Err(HeaderError::NotASegment), None) if may_lack_header => {
+                (SegmentHeader::placeholder(id), false)
+            }
             (Err(HeaderError::NotASegment), None) => return Err(OpenError::NotASegment { path }),
             (Err(HeaderError::Version(version)), _) => {
                 return Err(OpenError::Version { path, version });
@@ -125,9 +130,15 @@ impl<D: Disk> SegmentFiles<'_, D> {
         };
         let header_is_intact = header_is_intact && length >= segment::RECORDS_START;
         if !header_is_intact && self.access == Access::ReadWrite {
-            tracing::warn!(segment = %path.display(), "the header is damaged: restoring it from a copy");
+            tracing::warn!(segment = %path.display(), "the header is damaged: writing it again");
             write_header(&file, header).await.map_err(self.error(id))?;
         }
+        // Records cannot be read without their salt. They stay in the file, which counts as truncated before them.
+        let length = if header.is_placeholder() {
+            segment::RECORDS_START
+        } else {
+            length
+        };
         Ok(SegmentStart {
             header,
             length: Some(length),

@@ -106,3 +106,76 @@ fn the_writes_of_a_busy_group_do_not_hide_the_loss_of_a_quiet_one() {
         assert!(opened(&world).await.unwrap().0.has_unknown_loss);
     });
 }
+
+/// A log of 30 entries whose mark names the first of its two segments, as after a crash just before the next mark.
+async fn with_unmarked_segment() -> FakeWorld {
+    let world = FakeWorld::new(1);
+    written(&world, &entries(1, 0..3)).await;
+    written_without_marks(&world, &entries(1, 3..30)).await;
+    assert_eq!(world.fake_disk().segments().len(), 2);
+    world
+}
+
+#[test]
+fn a_new_segment_that_loses_its_header_before_it_is_marked_is_an_unknown_loss() {
+    run(async {
+        let intact = with_unmarked_segment().await;
+        for (operations, keeps_unsynced) in (0..80).flat_map(|it| [(it, false), (it, true)]) {
+            let world = intact.with_disk(intact.fake_disk().copy());
+            let (disk, path) = (world.fake_disk(), newest(&world));
+            let records = || disk.edit(&path, |bytes| bytes[4096..].to_vec());
+            let before = records();
+            disk.edit(&path, |bytes| bytes[..4096].fill(0));
+            let offline = OfflineLog::read_with(&world, options()).await.unwrap();
+            assert!(offline.recovered.has_unknown_loss);
+
+            disk.power_off_after(operations);
+            drop(Wal::open(&world, options()).await);
+            disk.lose_power(|| keeps_unsynced);
+            let (recovered, held) = opened(&world.restarted()).await.unwrap();
+            let what = format!("{operations}, {keeps_unsynced}");
+            assert!(recovered.has_unknown_loss, "{what}");
+            assert!((3..30).contains(&held[&GROUP].entries.len()), "{what}");
+            assert!(records() == before, "{what}: the records are kept");
+        }
+    });
+}
+
+#[test]
+fn a_segment_that_lost_its_header_can_be_put_back_after_any_part_of_a_start() {
+    run(async {
+        let intact = with_unmarked_segment().await;
+        for operations in 0..80 {
+            let world = intact.with_disk(intact.fake_disk().copy());
+            let (disk, path) = (world.fake_disk(), newest(&world));
+            let original = disk.edit(&path, |bytes| bytes.clone());
+            disk.edit(&path, |bytes| bytes[..4096].fill(0));
+            disk.power_off_after(operations);
+            drop(Wal::open(&world, options()).await);
+            disk.lose_power(|| true);
+
+            let short = world.with_disk(disk.copy());
+            let part = original[..5_000].to_vec();
+            short.fake_disk().edit(&path, |bytes| *bytes = part);
+            let (recovered, _) = opened(&short.restarted()).await.unwrap();
+            assert!(recovered.has_unknown_loss, "{operations}");
+
+            disk.edit(&path, |bytes| *bytes = original);
+            let (recovered, held) = opened(&world.restarted()).await.unwrap();
+            assert!(!recovered.has_unknown_loss, "{operations}");
+            assert_eq!(held[&GROUP].entries.len(), 30, "{operations}");
+        }
+    });
+}
+
+#[test]
+fn a_new_segment_without_its_header_does_not_excuse_a_missing_older_one() {
+    run(async {
+        let world = with_unmarked_segment().await;
+        let disk = world.fake_disk();
+        disk.edit(&newest(&world), |bytes| bytes[..4096].fill(0));
+        disk.forget(&disk.segments()[0]);
+        let refusal = opened(&world).await;
+        assert!(matches!(refusal, Err(OpenError::NotASegment { .. })));
+    });
+}
