@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`systemctl start`, `stop`, `restart`, `enable --now` for machines without systemd.
+"""`systemctl start`, `stop`, `restart`, and `enable` or `disable --now`, without systemd.
 
 It reads the unit file and does what systemd would do with it: user, data folder, environment,
 credentials, and when a service that has ended is started again.
@@ -204,7 +204,7 @@ def main() -> None:
     if command == "daemon-reload":
         return
     unit = Unit(words[0])
-    if command in ("stop", "restart"):
+    if command in ("stop", "restart", "disable"):
         stop(unit)
     if command in ("start", "restart", "enable"):
         start(unit)

@@ -93,7 +93,7 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     send(machine, "after the backup")
     assert "orders" in machine.types(trial)
     give_key(machine, "cluster.key")
-    machine.types("systemctl stop zonemq")
+    machine.types("systemctl disable --now zonemq")
     # As pasted into a shell, which goes on after an error. The second `mv` finds nothing to move.
     assert machine.run(f"set +e; {restore.replace('monday', 'missing')}").returncode != 0
     machine.types(f"set +e; {restore}")
@@ -245,7 +245,7 @@ def restore_twice(machines: dict[int, Machine]) -> None:
     for _ in range(2):
         first.types(f"zonemq send orders after-the-backup {endpoint}")
         for each in machines.values():
-            each.types("systemctl stop zonemq")
+            each.types("systemctl disable --now zonemq")
         for each in machines.values():
             each.types(restore if each is first else f"{move}; {start}")
         for number, each in machines.items():
