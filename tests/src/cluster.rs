@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::ports::PortBlock;
 use crate::queue::Queue;
 use crate::{binary, client, wait, web};
 
@@ -25,6 +26,8 @@ const START_TIMEOUT: Duration = Duration::from_mins(1);
 pub struct TestCluster {
     home: Home,
     up: Option<Child>,
+    /// `None` if the program has chosen the ports.
+    ports: Option<PortBlock>,
     /// A cache of the API addresses, which never change.
     apis: Mutex<BTreeMap<u64, SocketAddr>>,
 }
@@ -119,12 +122,17 @@ impl TestCluster {
 
     /// Starts a new cluster with more arguments for `zonemq up`.
     pub fn start_with(arguments: &[&str]) -> TestCluster {
-        TestCluster::start_at(Home::temporary(), arguments)
+        let mut cluster = TestCluster::at(Home::temporary());
+        let first = cluster.ports.insert(PortBlock::reserve()).first;
+        cluster.up(&[&["--port", &first.to_string()], arguments].concat());
+        cluster
     }
 
-    /// Starts a new cluster in a folder that stays when it is dropped: `data` below `home`.
+    /// Starts a cluster in a folder that stays when it is dropped: `data` below `home`. An existing one keeps its ports.
     pub fn start_in(home: &Path, arguments: &[&str]) -> TestCluster {
-        TestCluster::start_at(Home::Borrowed(home.to_owned()), arguments)
+        let mut cluster = TestCluster::at(Home::Borrowed(home.to_owned()));
+        cluster.up(&[&["--port", "0"], arguments].concat());
+        cluster
     }
 
     /// Starts a detached cluster with another program, such as an earlier release.
@@ -147,14 +155,9 @@ impl TestCluster {
         TestCluster {
             home,
             up: None,
+            ports: None,
             apis: Mutex::default(),
         }
-    }
-
-    fn start_at(home: Home, arguments: &[&str]) -> TestCluster {
-        let mut cluster = TestCluster::at(home);
-        cluster.up(&[&["--port", "0"], arguments].concat());
-        cluster
     }
 
     /// Starts a cluster that has lost its majority. It is ready once `zonemq recover` has run with these arguments.
@@ -411,8 +414,10 @@ impl TestCluster {
 impl Drop for TestCluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            for id in 1..=3 {
-                show_end_of(&self.node_folder(id).join("node.log"));
+            let files = std::fs::read_dir(self.data()).into_iter().flatten();
+            let logs = files.flatten().map(|it| it.path().join("node.log"));
+            for log in logs.filter(|it| it.exists()).collect::<BTreeSet<_>>() {
+                show_end_of(&log);
             }
         }
         // `status` finds processes by their file locks, so a reused process id is never killed.

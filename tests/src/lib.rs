@@ -15,6 +15,7 @@ pub mod cluster;
 pub mod console_events;
 pub mod drain;
 pub mod fault_cluster;
+mod ports;
 pub mod queue;
 pub mod queue_groups;
 pub mod raw_http;
