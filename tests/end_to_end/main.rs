@@ -8,6 +8,7 @@ mod command_line;
 mod console;
 mod damaged_disks;
 mod earlier_data;
+mod early_close;
 mod encryption;
 mod fault_command;
 mod faults;

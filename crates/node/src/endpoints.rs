@@ -29,6 +29,7 @@ use crate::api::forwarding::{self, Forwarding, Unserved};
 use crate::api::handler;
 use crate::contexts::Contexts;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
+use crate::http::early_close::CloseGuard;
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::http::refusal::Refusal;
 use crate::metrics::endpoint;
@@ -70,12 +71,17 @@ impl Endpoints {
         self: Arc<Self>,
         peer: SocketAddr,
         mut request: Request<Incoming>,
+        guard: CloseGuard,
     ) -> ApiResponse {
         let caller = match regional::caller::restore(&mut request, peer, &self.router_keys) {
             Ok(caller) => caller,
             Err(error) => return forbidden(&error),
         };
         let routed = request.extensions().get::<Routed>().copied();
+        // A router closes a connection only if it has given up the request.
+        let may_be_send = routed.is_none() && !is_own_path(request.uri().path());
+        let mut guard = Some(guard);
+        CloseGuard::keep_if(&mut guard, may_be_send).await;
         let lease = routed
             .and_then(|it| it.grant)
             .map(|it| self.router_leases.renew(it));
@@ -98,7 +104,7 @@ impl Endpoints {
             // Without the HTTP router, since nearly all requests come here.
             let faults = self.node.config.faults.as_ref();
             apply_request_faults(faults).await;
-            let handling = pin!(handler::handle(&self.node, ip, request));
+            let handling = pin!(handler::handle(&self.node, ip, request, guard));
             let mut answer = match routed {
                 Some(it) => Lease::scope(lease, Resumable::scope(it.receive, handling)).await,
                 None => handling.await,

@@ -158,7 +158,7 @@ impl Node {
         let tls = tls.map_err(StartError::Tls)?;
         let (stop, stopping) = watch::channel(false);
         let (startup, gate) = Startup::begin();
-        let answer = move |caller, request| gate.answer(caller, request);
+        let answer = move |caller, request, guard| gate.answer(caller, request, guard);
         let mut serving = JoinSet::new();
         let responses = BodyMemory::new(config.memory_budget.bodies_bytes());
         serving.spawn(server::serve(

@@ -11,6 +11,7 @@ use hyper::body::Incoming;
 use tokio::sync::watch;
 
 use crate::endpoints::{ApiResponse, Endpoints};
+use crate::http::early_close::CloseGuard;
 use crate::status::health;
 
 /// The endpoints of a node that may not have started yet.
@@ -52,11 +53,12 @@ impl StartupGate {
         self: &Arc<Self>,
         caller: SocketAddr,
         request: Request<Incoming>,
+        guard: CloseGuard,
     ) -> impl Future<Output = ApiResponse> + use<> {
         match self.endpoints.get() {
-            Some(endpoints) => Either::Left(endpoints.clone().answer(caller, request)),
+            Some(endpoints) => Either::Left(endpoints.clone().answer(caller, request, guard)),
             // Boxed, so that it does not enlarge the future of every later request.
-            None => Either::Right(Box::pin(self.clone().answer_early(caller, request))),
+            None => Either::Right(Box::pin(self.clone().answer_early(caller, request, guard))),
         }
     }
 
@@ -64,6 +66,7 @@ impl StartupGate {
         self: Arc<Self>,
         caller: SocketAddr,
         request: Request<Incoming>,
+        guard: CloseGuard,
     ) -> ApiResponse {
         let unavailable = |reason| (StatusCode::SERVICE_UNAVAILABLE, reason).into_response();
         let response = match request.uri().path() {
@@ -73,7 +76,9 @@ impl StartupGate {
                 // Nothing is ever sent, so this ends with the start.
                 let _ = self.starting.clone().changed().await;
                 match self.endpoints.get() {
-                    Some(endpoints) => return endpoints.clone().answer(caller, request).await,
+                    Some(endpoints) => {
+                        return endpoints.clone().answer(caller, request, guard).await;
+                    }
                     None => unavailable("this node cannot start: see its log\n"),
                 }
             }

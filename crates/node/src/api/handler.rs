@@ -22,12 +22,16 @@ use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::body_memory::Reservation;
 use crate::http::cors::{allow_origin, preflight};
+use crate::http::early_close::CloseGuard;
 use crate::http::origin_check::check_page_is_named;
 use crate::http::request_body::discard;
 use crate::policies::condition_keys::with_headers;
 
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
+
+/// The operations whose clients need not wait for the response.
+pub(crate) const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 
 /// A valid request.
 struct Decoded {
@@ -48,6 +52,7 @@ pub(crate) async fn handle(
     node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
+    mut guard: Option<CloseGuard>,
 ) -> Response<Bytes> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
@@ -77,6 +82,7 @@ pub(crate) async fn handle(
                 .and_then(Command::queue)
                 .map(|it| Box::from(&*it.name));
             let operation = call.operation();
+            CloseGuard::keep_if(&mut guard, SENDS.contains(&operation)).await;
             (operation, answer(node, caller, decoded, &request_id).await)
         }
         Err(Rejection::Failed(failure)) => (

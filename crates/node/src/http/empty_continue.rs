@@ -12,6 +12,8 @@ use hyper::header::EXPECT;
 use hyper::{Request, Version};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::early_close::GuardedReader;
+
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
 /// Whether the next response of a connection needs it.
@@ -29,17 +31,20 @@ impl Expectation {
     }
 }
 
+/// The stream as hyper sees it, above TLS.
 pub(super) struct ContinuingStream<S> {
     stream: S,
+    reader: GuardedReader,
     expectation: Expectation,
     unwritten: &'static [u8],
     is_flushed: bool,
 }
 
 impl<S: AsyncWrite + Unpin> ContinuingStream<S> {
-    pub(super) fn new(stream: S, expectation: Expectation) -> Self {
+    pub(super) fn new(stream: S, reader: GuardedReader, expectation: Expectation) -> Self {
         ContinuingStream {
             stream,
+            reader,
             expectation,
             unwritten: &[],
             is_flushed: true,
@@ -71,7 +76,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for ContinuingStream<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let me = &mut *self;
+        me.reader.poll_read(&mut me.stream, context, buffer)
     }
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod connection_limit;
 mod connection_memory;
 pub(crate) mod connection_timeouts;
 pub(crate) mod cors;
+pub(crate) mod early_close;
 mod empty_continue;
 pub(crate) mod listener;
 pub(crate) mod origin_check;

@@ -23,6 +23,7 @@ use zonemq_world::Listener;
 use super::connection_limit::{ConnectionLimit, FREE_CONNECTIONS};
 use super::connection_memory::LimitedStream;
 use super::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
+use super::early_close::{CloseGuard, CloseGuards, GuardedReader, StallDetector};
 use super::empty_continue::{ContinuingStream, Expectation};
 use super::tls_acceptor::{ClientStream, TlsDetector};
 use crate::admission::Admission;
@@ -44,7 +45,7 @@ pub(crate) async fn serve<L, A, F, B>(
     mut stopping: watch::Receiver<bool>,
 ) where
     L: Listener,
-    A: Fn(SocketAddr, Request<Incoming>) -> F + Clone + Send + 'static,
+    A: Fn(SocketAddr, Request<Incoming>, CloseGuard) -> F + Clone + Send + 'static,
     F: Future<Output = Response<B>> + Send + 'static,
     B: Body + Send + 'static,
     B::Data: Send,
@@ -61,9 +62,10 @@ pub(crate) async fn serve<L, A, F, B>(
     // Not shared with requests: a connection that ends would wait for a slot that was given to its own last request,
     // which is not polled any more.
     let admission = Admission::default();
+    let stalls = StallDetector::new();
     loop {
         let accepted: io::Result<_> = tokio::select! {
-            accepted = listener.accept() => accepted,
+            accepted = stalls.tick_during(listener.accept()) => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => break,
         };
         match accepted {
@@ -82,13 +84,16 @@ pub(crate) async fn serve<L, A, F, B>(
                 let opening = open(tls.clone(), stream, requests.clone(), stopping.clone());
                 let (answer, server) = (answer.clone(), server.clone());
                 let (watcher, admission) = (graceful.watcher(), admission.clone());
+                let stalls = stalls.clone();
                 tokio::spawn(async move {
                     let _permit = permit;
                     let Some((stream, transport)) = opening.await else {
                         return;
                     };
                     let expectation = Expectation::default();
-                    let stream = ContinuingStream::new(stream, expectation.clone());
+                    let guards = CloseGuards::default();
+                    let reader = GuardedReader::new(guards.clone(), stalls);
+                    let stream = ContinuingStream::new(stream, reader, expectation.clone());
                     let service = service_fn(move |mut request: Request<Incoming>| {
                         expectation.note(&request);
                         if transport == Transport::Tls {
@@ -97,7 +102,7 @@ pub(crate) async fn serve<L, A, F, B>(
                         let (pending, usage) = (requests.begin(), usage.clone());
                         // Mapped, since an `async` block would be twice as large as its inner future, and thousands
                         // of receivers wait here.
-                        answer(caller, request).map(move |mut answer| {
+                        answer(caller, request, guards.for_request()).map(move |mut answer| {
                             if let Some(free) = answer.headers_mut().get_mut(&FREE_CONNECTIONS) {
                                 *free = (usage.limit() - usage.open()).into();
                             } else if pending.closes_connection() {
@@ -161,8 +166,9 @@ mod tests {
     use hyper::body::{Frame, SizeHint};
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
     use tokio::sync::{Mutex, mpsc};
-    use tokio::time::{Instant, Sleep};
+    use tokio::time::{Instant, Sleep, advance};
 
+    use super::super::early_close::GRACE;
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -217,7 +223,9 @@ mod tests {
     fn server(takes: Duration) -> (mpsc::Sender<DuplexStream>, watch::Sender<bool>) {
         let (connect, connections) = mpsc::channel(1);
         let (stop, stopping) = watch::channel(false);
-        let answer = move |_, _| async move {
+        let answer = move |_, request: Request<Incoming>, guard| async move {
+            let mut guard = Some(guard);
+            CloseGuard::keep_if(&mut guard, request.uri() == "/send").await;
             sleep(takes).await;
             Response::new(Late(Some(Box::pin(sleep(takes)))))
         };
@@ -338,7 +346,7 @@ mod tests {
         let (_stop, stopping) = watch::channel(false);
         let memory = BodyMemory::new(1 << 20);
         let counted = memory.clone();
-        let answer = move |_, _| {
+        let answer = move |_, _, _| {
             let body = http_body_util::Full::new(counted.count(vec![0; 1 << 20].into()));
             std::future::ready(Response::new(body))
         };
@@ -366,5 +374,23 @@ mod tests {
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
         hear(&mut client).await;
         assert_eq!(closed_after(&mut client).await, IDLE_TIMEOUT);
+    }
+
+    /// Whether a response begins although the client has closed its side at once, while the server was `paused`.
+    async fn outlasts_close(path: &str, takes: Duration, paused: Duration) -> bool {
+        let (mut client, _stop) = client(takes).await;
+        sleep(10 * SECOND).await;
+        say(&mut client, &format!("GET {path} HTTP/1.1\r\n\r\n")).await;
+        client.shutdown().await.expect("it is open");
+        advance(paused).await;
+        client.read_u8().await.is_ok()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_send_outlasts_a_close_and_only_briefly_and_without_a_stall() {
+        assert!(outlasts_close("/send", GRACE / 2, Duration::ZERO).await);
+        assert!(!outlasts_close("/receive", GRACE / 2, Duration::ZERO).await);
+        assert!(!outlasts_close("/send", GRACE * 2, Duration::ZERO).await);
+        assert!(!outlasts_close("/send", GRACE / 2, SECOND).await);
     }
 }

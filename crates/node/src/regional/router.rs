@@ -31,7 +31,7 @@ use super::upstream::Upstream;
 use crate::access::authentication::Denied;
 use crate::access::path_permissions::is_own_path;
 use crate::api::forwarding::{Forwarding, is_for_other_service};
-use crate::api::handler::request_id;
+use crate::api::handler::{SENDS, request_id};
 use crate::api::service_call::Failure;
 use crate::body_memory::{BodyMemory, SMALL_BYTES};
 use crate::config::{OtherServices, PlainHttp};
@@ -39,6 +39,7 @@ use crate::errors::StartError;
 use crate::file_descriptors::FileDescriptors;
 use crate::http::client::Connection;
 use crate::http::connection_limit::ConnectionLimit;
+use crate::http::early_close::CloseGuard;
 use crate::http::listener::{LocalhostListener, listen};
 use crate::http::origin_check::OriginCheck;
 use crate::http::refusal::Refusal;
@@ -144,7 +145,7 @@ impl RegionalRouter {
                 .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
         });
         let responses = forwarder.responses.clone();
-        let answer = move |caller, request| forwarder.clone().answer(caller, request);
+        let answer = move |caller, request, guard| forwarder.clone().answer(caller, request, guard);
         let limit = ConnectionLimit::new(FileDescriptors::clients_of_router(config.open_files));
         let (stop, stopping) = watch::channel(false);
         let mut serving = JoinSet::new();
@@ -198,6 +199,7 @@ impl Forwarder {
         self: Arc<Self>,
         caller: SocketAddr,
         request: Request<Incoming>,
+        guard: CloseGuard,
     ) -> Response<Body> {
         if let Some((to, origin_check)) = &self.other_services
             && is_for_other_service(to, &request)
@@ -226,6 +228,8 @@ impl Forwarder {
                 return response.map(Body::from);
             }
         };
+        let mut guard = Some(guard);
+        CloseGuard::keep_if(&mut guard, is_send(&request)).await;
         let is_own = is_own_path(request.uri().path());
         let pending = match self.traffic.as_ref().filter(|_| !is_own) {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
@@ -409,6 +413,19 @@ fn is_receive(request: &Request<Bytes>) -> bool {
         .filter(|(name, _)| name == "Action")
         .peekable();
     actions.peek().is_some() && actions.all(|(_, action)| action == "ReceiveMessage")
+}
+
+/// Whether a request names an operation that adds messages. A form is not decoded, since it can have megabytes.
+fn is_send(request: &Request<Bytes>) -> bool {
+    let query = request.uri().query().unwrap_or_default().as_bytes();
+    let operation = match request.headers().get("x-amz-target") {
+        Some(target) => target.as_bytes().strip_prefix(b"AmazonSQS."),
+        None => [query, request.body()]
+            .into_iter()
+            .flat_map(|form| form.split(|byte| *byte == b'&'))
+            .find_map(|parameter| parameter.strip_prefix(b"Action=")),
+    };
+    SENDS.iter().any(|it| Some(it.as_bytes()) == operation)
 }
 
 type Connected = (Arc<Upstream>, Connection);

@@ -1,0 +1,184 @@
+//! Lets a send finish although its client has closed the connection without waiting for the response, as scripts do.
+//!
+//! hyper drops a request when it reads the end of the stream, so that end is held back for a moment. A client that has
+//! waited and given up will send its message again, and its request must still be dropped. The two differ in the time
+//! between the request and the close, which a server knows only if it has not stalled meanwhile.
+
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::task::yield_now;
+use tokio::time::{Instant, Sleep, sleep_until, timeout};
+
+/// An orderly close takes effect no earlier than this after the last byte of a send.
+pub(super) const GRACE: Duration = Duration::from_secs(2);
+/// The longest pause between two ticks of a [`StallDetector`]. Twice as much is a stall.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Notices that a server has not accepted connections for a while, as in a paused process. Clones share it.
+#[derive(Clone)]
+pub(super) struct StallDetector(Arc<Mutex<Ticks>>);
+
+struct Ticks {
+    last: Instant,
+    /// Requests that arrived during the last stall may be read until then.
+    catches_up_until: Instant,
+}
+
+impl StallDetector {
+    pub(super) fn new() -> StallDetector {
+        let now = Instant::now();
+        StallDetector(Arc::new(Mutex::new(Ticks {
+            last: now,
+            catches_up_until: now,
+        })))
+    }
+
+    /// Waits for the next connection. Any other wait of the server counts as a stall, such as for its connection limit.
+    pub(super) async fn tick_during<F: Future>(&self, accept: F) -> F::Output {
+        let mut accept = pin!(accept);
+        loop {
+            let accepted = timeout(TICK, &mut accept).await;
+            self.tick();
+            if let Ok(accepted) = accepted {
+                return accepted;
+            }
+        }
+    }
+
+    fn tick(&self) {
+        let (mut ticks, now) = (self.0.lock(), Instant::now());
+        if now - ticks.last > 2 * TICK {
+            ticks.catches_up_until = now + GRACE;
+        }
+        ticks.last = now;
+    }
+
+    fn has_stalled(&self, now: Instant) -> bool {
+        let ticks = self.0.lock();
+        now - ticks.last > 2 * TICK || now < ticks.catches_up_until
+    }
+}
+
+/// Creates the guards for the requests of one connection. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct CloseGuards(Arc<Mutex<Guarded>>);
+
+#[derive(Default)]
+struct Guarded {
+    has_guard: bool,
+    /// The task of the connection, once its end is held back.
+    held_back: Option<Waker>,
+}
+
+impl CloseGuards {
+    pub(super) fn for_request(&self) -> CloseGuard {
+        self.0.lock().has_guard = true;
+        CloseGuard(self.clone())
+    }
+}
+
+/// While it exists, its request outlasts an orderly close.
+pub(crate) struct CloseGuard(CloseGuards);
+
+impl CloseGuard {
+    /// Keeps the guard only if the request may be a send. Any other request ends here if its client has gone.
+    pub(crate) async fn keep_if(guard: &mut Option<CloseGuard>, may_be_send: bool) {
+        let released = guard.take_if(|_| !may_be_send);
+        if released.is_some_and(|it| it.0.0.lock().held_back.is_some()) {
+            // hyper reads before it polls the request again.
+            yield_now().await;
+        }
+    }
+}
+
+impl Drop for CloseGuard {
+    fn drop(&mut self) {
+        if let Some(connection) = std::mem::take(&mut *self.0.0.lock()).held_back {
+            connection.wake();
+        }
+    }
+}
+
+/// Reads a client's stream, whose end waits for a [`CloseGuard`].
+pub(super) struct GuardedReader {
+    guards: CloseGuards,
+    stalls: StallDetector,
+    last_byte: Instant,
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+impl GuardedReader {
+    pub(super) fn new(guards: CloseGuards, stalls: StallDetector) -> GuardedReader {
+        GuardedReader {
+            guards,
+            stalls,
+            last_byte: Instant::now(),
+            timer: None,
+        }
+    }
+
+    fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        let (now, end) = (Instant::now(), self.last_byte + GRACE);
+        let mut guarded = self.guards.0.lock();
+        if !guarded.has_guard || now >= end || self.stalls.has_stalled(now) {
+            return Poll::Ready(());
+        }
+        guarded.held_back = Some(context.waker().clone());
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(end)));
+        timer.as_mut().poll(context)
+    }
+
+    pub(super) fn poll_read(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let result = ready!(Pin::new(stream).poll_read(context, buffer));
+        match result.as_ref().map_err(io::Error::kind) {
+            Ok(()) if buffer.filled().len() > before => self.last_byte = Instant::now(),
+            // Many clients close a TLS connection without its closing alert.
+            Ok(()) | Err(io::ErrorKind::UnexpectedEof) => ready!(self.poll_end(context)),
+            Err(_) => {}
+        }
+        Poll::Ready(result)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Failing(io::ErrorKind);
+
+    impl AsyncRead for Failing {
+        fn poll_read(
+            self: Pin<&mut Self>,
+            _: &mut Context<'_>,
+            _: &mut ReadBuf<'_>,
+        ) -> Poll<io::Result<()>> {
+            Poll::Ready(Err(self.0.into()))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reset_ends_a_send_at_once_but_a_close_without_the_alert_of_tls_does_not() {
+        let guards = CloseGuards::default();
+        let _guard = guards.for_request();
+        let mut reader = GuardedReader::new(guards, StallDetector::new());
+        let mut ends = |kind| {
+            let context = &mut Context::from_waker(Waker::noop());
+            let read = reader.poll_read(&mut Failing(kind), context, &mut ReadBuf::new(&mut [0]));
+            read.is_ready()
+        };
+        assert!(ends(io::ErrorKind::ConnectionReset));
+        assert!(!ends(io::ErrorKind::UnexpectedEof));
+    }
+}
