@@ -77,6 +77,12 @@ impl BodyMemory {
         *pool.used_bytes.borrow() >= pool.limit_bytes / 2 * 3
     }
 
+    /// Whether half of the memory for bodies of this size is used.
+    pub(crate) fn is_half_used(&self, bytes: u64) -> bool {
+        let (pool, _) = self.pool(bytes);
+        *pool.used_bytes.borrow() >= pool.limit_bytes / 2
+    }
+
     /// Resolves when a transfer that makes no progress from now on must end, because others wait.
     pub(crate) async fn until_stall_blocks_others(self) {
         sleep(STALL_TIMEOUT).await;

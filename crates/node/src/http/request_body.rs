@@ -1,5 +1,6 @@
 //! Reads request bodies, within limits for each request and for the whole node.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use http::Request;
 use http::header::EXPECT;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use zonemq_sqs::Unreadable;
 
 use crate::admission::Admission;
@@ -17,14 +18,16 @@ use crate::body_memory::{BodyMemory, Reservation, SMALL_BYTES};
 const MAX_BODY_BYTES: usize = 8 << 20;
 /// What a body of unknown length reserves.
 const LIKELY_BYTES: usize = 2 << 20;
-/// Slower clients are disconnected.
+/// Slower clients are disconnected. Their wait for memory does not count.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Limits for reading and discarding the rest of a body that is too large.
 const MAX_DRAINED_BYTES: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A large request waits at most this long for memory.
+/// A large request waits at most this long for the memory of requests that are being executed.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
+/// How often it checks what the memory is used for.
+const MEMORY_CHECK: Duration = Duration::from_millis(250);
 
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +41,8 @@ pub(crate) enum NotRead {
 #[derive(Clone, Debug)]
 pub(crate) struct RequestBodies {
     memory: BodyMemory,
+    /// The part of it that is reserved for bodies which are still arriving.
+    arriving: BodyMemory,
     admission: Admission,
 }
 
@@ -45,6 +50,7 @@ impl RequestBodies {
     pub(crate) fn new(limit_bytes: u64) -> RequestBodies {
         RequestBodies {
             memory: BodyMemory::new(limit_bytes),
+            arriving: BodyMemory::new(limit_bytes),
             admission: Admission::default(),
         }
     }
@@ -54,31 +60,35 @@ impl RequestBodies {
         &self,
         mut body: Incoming,
     ) -> Result<(Bytes, Option<Reservation>), NotRead> {
-        let whole = timeout(BODY_TIMEOUT, self.collect(&mut body)).await;
+        let whole = self.collect(&mut body).await;
         match whole {
-            Ok(Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. }))) => {
+            Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. })) => {
                 drain(body).await;
             }
             // Decoding hundreds of large bodies in a row would delay the heartbeats.
-            Ok(Ok((ref large, Some(_)))) => {
+            Ok((ref large, Some(_))) => {
                 Box::pin(self.admission.admitted_with(large.len() as u64)).await;
             }
             _ => {}
         }
-        whole.unwrap_or(Err(NotRead::Unreadable(Unreadable::TooSlow)))
+        whole
     }
 
     /// Joins the parts of a body. Most bodies arrive as one part, which is not copied.
-    async fn collect(&self, body: &mut Incoming) -> Result<(Bytes, Option<Reservation>), NotRead> {
+    async fn collect(
+        &self,
+        body: &mut (impl Body<Data = Bytes> + Unpin),
+    ) -> Result<(Bytes, Option<Reservation>), NotRead> {
         let known = body
             .size_hint()
             .upper()
             .and_then(|it| usize::try_from(it).ok());
         let length = known.unwrap_or(LIKELY_BYTES).min(MAX_BODY_BYTES);
         let (mut whole, mut reserved) = (Vec::new(), None);
-        while let Some(part) = self
-            .next_part(body, reserved.is_some())
+        let (mut deadline, mut _arriving) = (Instant::now() + BODY_TIMEOUT, None);
+        while let Some(part) = timeout_at(deadline, self.next_part(body, reserved.is_some()))
             .await
+            .unwrap_or(Err(Unreadable::TooSlow))
             .map_err(NotRead::Unreadable)?
         {
             let bytes = whole.len() + part.len();
@@ -88,9 +98,10 @@ impl RequestBodies {
             }
             if reserved.is_none() && bytes as u64 > SMALL_BYTES {
                 // All at once: two bodies with half of their memory would block each other.
-                let waited =
-                    Box::pin(timeout(MEMORY_TIMEOUT, self.memory.reserve(length as u64))).await;
-                reserved = Some(waited.map_err(|_| NotRead::NoMemory)?);
+                let began = Instant::now();
+                reserved = Some(Box::pin(self.reserve(length as u64)).await?);
+                _arriving = Some(self.arriving.take(length as u64));
+                deadline += began.elapsed();
             }
             if whole.is_empty() && body.is_end_stream() {
                 return Ok((part, reserved));
@@ -106,9 +117,23 @@ impl RequestBodies {
         Ok((whole.into(), reserved))
     }
 
+    /// Waits for memory. Slow uploads are no overload, so behind them a request waits as long as an upload may take.
+    async fn reserve(&self, bytes: u64) -> Result<Reservation, NotRead> {
+        let mut reserving = pin!(self.memory.reserve(bytes));
+        let (began, mut overloaded) = (Instant::now(), Duration::ZERO);
+        while overloaded < MEMORY_TIMEOUT && began.elapsed() < BODY_TIMEOUT {
+            match timeout(MEMORY_CHECK, &mut reserving).await {
+                Ok(reserved) => return Ok(reserved),
+                Err(_) if self.arriving.is_half_used(bytes) => {}
+                Err(_) => overloaded += MEMORY_CHECK,
+            }
+        }
+        Err(NotRead::NoMemory)
+    }
+
     async fn next_part(
         &self,
-        body: &mut Incoming,
+        body: &mut (impl Body<Data = Bytes> + Unpin),
         has_reserved: bool,
     ) -> Result<Option<Bytes>, Unreadable> {
         let stalled = async { Box::pin(self.memory.clone().until_stall_blocks_others()).await };
@@ -142,4 +167,40 @@ async fn drain(mut body: Incoming) {
     };
     // Slower clients get a reset.
     let _ = timeout(DRAIN_TIMEOUT, dropping).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use futures_util::future::join_all;
+    use futures_util::{StreamExt, stream};
+    use http_body_util::StreamBody;
+    use hyper::body::Frame;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    /// How many of six requests are refused, if four fit. The times are in seconds.
+    async fn refused(upload: u64, execution: u64) -> usize {
+        let bodies = RequestBodies::new(4 * LIKELY_BYTES as u64);
+        let part = async |_| {
+            sleep(Duration::from_secs(upload) / 16).await;
+            Ok::<_, Infallible>(Frame::data(Bytes::from(vec![0; LIKELY_BYTES / 16])))
+        };
+        let request = async |_| {
+            let mut body = StreamBody::new(Box::pin(stream::iter(0..16).then(part)));
+            let read = bodies.collect(&mut body).await;
+            sleep(Duration::from_secs(execution)).await;
+            usize::from(read.is_err())
+        };
+        join_all((0..6).map(request)).await.into_iter().sum()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn request_waits_for_the_memory_of_slow_uploads_but_not_of_slow_commits() {
+        assert_eq!(refused(6, 0).await, 0);
+        assert_eq!(refused(25, 1).await, 0);
+        assert_eq!(refused(0, 6).await, 2);
+    }
 }
