@@ -100,15 +100,18 @@ impl MemoryMonitor {
     }
 
     /// The size of the messages that a receive may take, unless every response fits. A response has several copies on its
-    /// way, each needs contiguous memory, and any node may pass it on.
+    /// way, each needs contiguous memory, and any node may pass it on. Memory that no backlog takes is free for that.
     pub(crate) fn receive_bytes(&self) -> Option<u32> {
         let smallest = self
             .reports
             .lock()
             .values()
-            .map(|it| it.capacity_bytes)
+            .map(|it| {
+                let used = it.group_bytes.values().sum::<u64>() + it.unwritten_bytes;
+                (it.capacity_bytes / 32).max(it.capacity_bytes.saturating_sub(used) / 8)
+            })
             .min()?;
-        let share = (smallest / 32).clamp(RECEIVE_BYTES.start.into(), RECEIVE_BYTES.end.into());
+        let share = smallest.clamp(RECEIVE_BYTES.start.into(), RECEIVE_BYTES.end.into());
         let bytes = limit(Limit::BytesInAReceive, usize::try_from(share).ok()?);
         u32::try_from(bytes)
             .ok()
@@ -118,5 +121,29 @@ impl MemoryMonitor {
     /// Whether a node is known to run a release with a memory budget, which has brought the errors for throttling.
     pub(crate) fn has_report_of(&self, node: u64) -> bool {
         self.reports.lock().contains_key(&node)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::memory_budget::MemoryBudget;
+
+    #[test]
+    fn small_node_returns_ten_large_messages_unless_a_backlog_takes_its_memory() {
+        let limit = |budget_mebibytes: u64, used_percent: u64| {
+            let capacity_bytes = MemoryBudget(budget_mebibytes << 20).capacity_bytes();
+            let report = MemoryReport {
+                capacity_bytes,
+                group_bytes: [(0, capacity_bytes * used_percent / 100)].into(),
+                ..MemoryReport::default()
+            };
+            let monitor = MemoryMonitor::default();
+            monitor.reports.lock().insert(1, report);
+            monitor.receive_bytes()
+        };
+        assert!(limit(512 / 3, 10) > Some(10 * (257 << 10)));
+        assert_eq!(limit(512 / 3, 80), Some(2 << 20));
+        assert_eq!(limit(512, 10), None);
     }
 }
