@@ -13,8 +13,8 @@ use crate::protocol::{Output, Protocol};
 use crate::question::{DIMENSION, DataQuery, Invalid, NAMESPACE, Question};
 use crate::series::{Gap, Samples, Series, is_of_queue, statistic};
 
-/// With all their metrics, they stay below the 500 of a page of `ListMetrics`.
-pub const QUEUES_PER_PAGE: u16 = 62;
+/// The most results in a page of `ListMetrics`, as in AWS.
+pub const METRICS_PER_PAGE: u16 = 500;
 
 type Parse = fn(&Value) -> Result<Question, Invalid>;
 const OPERATIONS: [(&str, Parse); 3] = [
@@ -114,7 +114,7 @@ impl Call {
         }
     }
 
-    /// The response to `ListMetrics` for a page of queues.
+    /// The response to `ListMetrics` for as many of these queues as fit into a page.
     pub fn list(&self, queues: &[String], has_more: bool, request_id: &str) -> Response<Bytes> {
         let names = if let Question::List { metrics, .. } = &self.question {
             metrics.as_slice()
@@ -129,6 +129,12 @@ impl Call {
                 ("Dimensions", Output::List(vec![dimension])),
             ])
         };
+        let mut count = 0;
+        let fitting = queues.iter().take_while(|queue| {
+            count += names.iter().filter(|name| is_of_queue(name, queue)).count();
+            count <= METRICS_PER_PAGE.into()
+        });
+        let (queues, rest) = queues.split_at(fitting.count());
         let metrics = queues.iter().flat_map(|queue| {
             names
                 .iter()
@@ -139,7 +145,7 @@ impl Call {
         fields.extend(
             queues
                 .last()
-                .filter(|_| has_more)
+                .filter(|_| has_more || !rest.is_empty())
                 .map(|last| ("NextToken", text(last))),
         );
         self.protocol
@@ -294,5 +300,35 @@ impl Failure {
                 .write_error(self.status, self.names, &self.message, request_id);
         response.extensions_mut().insert(OutcomeCode(self.names[1]));
         response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn page_of_metrics_ends_only_before_it_would_exceed_500() {
+        let page = |input: Value, queues: usize| {
+            let call = Call {
+                question: Question::list(&input),
+                operation: "ListMetrics",
+                protocol: Protocol::Json,
+                account: String::new(),
+                region: String::new(),
+            };
+            let queues: Vec<_> = (1..=queues).map(|it| format!("q{it}")).collect();
+            let page: Value = serde_json::from_slice(call.list(&queues, false, "").body()).unwrap();
+            (
+                page["Metrics"].as_array().unwrap().len(),
+                page["NextToken"].clone(),
+            )
+        };
+        let one = json!({"MetricName": "NumberOfMessagesSent"});
+        assert_eq!(page(one, 500), (500, Value::Null));
+        assert_eq!(page(json!({}), 70), (490, Value::Null));
+        assert_eq!(page(json!({}), 72), (497, json!("q71")));
     }
 }

@@ -9,7 +9,7 @@ mod protocol;
 mod question;
 mod series;
 
-pub use call::{Call, Failure, QUEUES_PER_PAGE, decode};
+pub use call::{Call, Failure, METRICS_PER_PAGE, decode};
 pub use protocol::{SERVICE, is_asked};
 pub use question::Question;
 pub use series::{Depth, Flow, Sample, Samples};

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use axum::http::Response;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use zonemq_cloudwatch::{Call, QUEUES_PER_PAGE, Question, Sample, Samples};
+use zonemq_cloudwatch::{Call, METRICS_PER_PAGE, Question, Sample, Samples};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
@@ -119,7 +119,7 @@ impl Asking<'_> {
             region,
             prefix,
             after,
-            limit: QUEUES_PER_PAGE,
+            limit: METRICS_PER_PAGE,
         };
         match self
             .node
