@@ -48,12 +48,20 @@ pub(crate) fn read_first(named: &Path) -> Result<Option<ClusterKey>, Failure> {
     file.map(|file| read_file(&file)).transpose()
 }
 
-/// Reads all keys in a list of files.
-pub(crate) fn read_all(named: &Path) -> Result<Vec<ClusterKey>, Failure> {
-    let files = files_in(named)
-        .into_iter()
-        .filter(|file| file != Path::new(NONE));
-    files.map(|file| read_file(&file)).collect()
+/// Reads the keys in a list of files. Only the first is required: the others may have been deleted after a rotation.
+pub(crate) fn read_available(named: &Path) -> Result<Vec<ClusterKey>, Failure> {
+    let mut keys = Vec::new();
+    for file in files_in(named)
+        .iter()
+        .filter(|file| *file != Path::new(NONE))
+    {
+        match read_file(file) {
+            Ok(key) => keys.push(key),
+            Err(error) if keys.is_empty() => return Err(error),
+            Err(error) => warn!("{error}; continuing without this key"),
+        }
+    }
+    Ok(keys)
 }
 
 pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
@@ -121,5 +129,15 @@ mod tests {
         let file = folder.path().join("a,b.key");
         fs::write(&file, "").expect("written");
         assert_eq!(files_in(&file), [file]);
+    }
+
+    #[test]
+    fn only_the_first_key_of_a_router_must_exist() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [new, old] = ["new", "old"].map(|it| folder.path().join(it).display().to_string());
+        fs::write(&new, new_key().to_text()).expect("written");
+        let keys = |list: String| read_available(Path::new(&list)).ok().map(|it| it.len());
+        assert_eq!(keys(format!("{new},{old}")), Some(1));
+        assert_eq!(keys(format!("{old},{new}")), None);
     }
 }
