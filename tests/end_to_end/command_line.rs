@@ -383,3 +383,17 @@ fn commands_ignore_proxy_variables_and_follow_no_redirect() {
     assert_eq!(unused.kind(), io::ErrorKind::WouldBlock);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "zonemq: moved\n");
 }
+
+#[test]
+fn piped_list_of_scenarios_has_only_their_names_at_the_margin() {
+    let list = String::from_utf8(binary::run(&["run"]).stdout).expect("text");
+    let lines = list.lines().filter(|line| !line.starts_with(' '));
+    let names: Vec<_> = lines.filter_map(|line| line.split(' ').next()).collect();
+    assert!(names.contains(&"leader-kill"), "{list}");
+    for name in names {
+        assert!(
+            binary::run(&["run", name, "--print"]).status.success(),
+            "{name:?}"
+        );
+    }
+}

@@ -25,6 +25,7 @@ mod supported;
 pub(super) mod test_cluster;
 
 use std::fs::OpenOptions;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -126,9 +127,15 @@ pub(crate) fn is_bundled(name: &str) -> bool {
 
 /// Lists the bundled scenarios with one sentence each.
 fn list() -> ExitCode {
-    print_line!("For your experiments:\n");
+    // Scripts take the first word of each line that is not indented for a name.
+    let heading = |text: &str| {
+        if io::stdout().is_terminal() {
+            print_line!("{text}\n");
+        }
+    };
+    heading("For your experiments:");
     FOR_USERS.into_iter().for_each(print_entry);
-    print_line!("\nThe tests of zonemq itself:\n");
+    heading("\nThe tests of zonemq itself:");
     let names = BUNDLED.iter().map(|(name, _)| *name);
     names
         .filter(|it| !FOR_USERS.contains(it))
