@@ -84,7 +84,7 @@ impl ClusterChoice {
             (Some(Identity::Named(name)), Some(chosen)) if !matches!(chosen, Identity::Named(it) if *it == name) =>
             {
                 format!(
-                    "it belongs to another cluster, {name}; to use that, start the router with its addresses"
+                    "it belongs to another cluster, {name}; to use that, as after a restore, restart the router with its addresses"
                 )
             }
             (Some(Identity::Unnamed), Some(Identity::Named(_))) if !is_member => {

@@ -371,7 +371,8 @@ impl NodeStatus {
                  are permanently lost, use `zonemq recover`."
             )),
             (ReplicaCopy::Filling, Some(until)) => Some(format!(
-                "n{id} has lost data, and needs a leader to send it: entry {} of {until}.",
+                "n{id} has lost data, and needs a leader to send it: entry {} of {until}. If no other node has the \
+                 data, `zonemq recover` continues without it.",
                 self.applied_index.unwrap_or(0)
             )),
             _ => None,
