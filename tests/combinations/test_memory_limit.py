@@ -116,6 +116,9 @@ def test_no_node_dies_of_a_backlog_large_bodies_a_backup_a_copy_or_a_restart(mac
     cluster.operate("backup", "backup-file")
 
     sent = together(large, 400, send_large)
+    assert cluster.ended() == []
+    cluster.kill(cluster.nodes)
+    cluster.start(cluster.nodes)
     assert sent - drain(large, 200) == set()
     assert cluster.ended() == []
 

@@ -65,9 +65,6 @@ impl NodeConfig {
 
     /// Recommended size of log files: prepared in some milliseconds, filled in some hundred.
     pub const SEGMENT_BYTES: u64 = 16 << 20;
-    /// Recommended distance between snapshots: recovery reads the last snapshot and at most this much log, or four
-    /// times as much after two seconds of full load.
-    pub const SNAPSHOT_LOG_BYTES: u64 = 64 << 20;
     /// Recommended pause between scrubs: all stored data is read at least once a day.
     pub const SCRUB_PAUSE: Duration = Duration::from_hours(12);
     /// With fewer open files there is no room for clients besides log and peers.

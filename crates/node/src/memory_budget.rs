@@ -19,6 +19,12 @@ impl MemoryBudget {
         ((self.0 - RESERVE_BYTES.min(self.0 / 2)) / PEAK_PERCENT * 100).max(1)
     }
 
+    /// The distance between snapshots, in bytes of log. A start holds all of the log behind the snapshot in memory, and under
+    /// full load that can be four times as much.
+    pub fn snapshot_log_bytes(self) -> u64 {
+        (self.0 / 32).clamp(4 * MIB, 64 * MIB)
+    }
+
     /// For the bodies of open requests, and as much again for responses. A body has up to three copies.
     pub(crate) fn bodies_bytes(self) -> u64 {
         (self.0 / 32).clamp(8 * MIB, MAX_BODIES_BYTES)

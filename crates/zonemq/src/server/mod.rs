@@ -200,20 +200,21 @@ fn config(
     open_files: usize,
     progress: Progress,
 ) -> NodeConfig {
+    let memory_budget = match args.service.memory_budget {
+        Some(bytes) => MemoryBudget(bytes),
+        None => memory_limit::default_budget(args.nodes_on_machine),
+    };
     NodeConfig {
         recorder: Recorder::default(),
         progress,
         open_files,
-        memory_budget: match args.service.memory_budget {
-            Some(bytes) => MemoryBudget(bytes),
-            None => memory_limit::default_budget(args.nodes_on_machine),
-        },
+        memory_budget,
         segment_bytes: NodeConfig::SEGMENT_BYTES,
         marking: match args.service.sync_end_mark {
             Some(Switch::On) => Marking::EachWrite,
             Some(Switch::Off) | None => Marking::Background,
         },
-        snapshot_log_bytes: NodeConfig::SNAPSHOT_LOG_BYTES,
+        snapshot_log_bytes: memory_budget.snapshot_log_bytes(),
         scrub_pause: args.service.scrub_pause.0,
         compare_every: NodeConfig::COMPARE_EVERY,
         build: Build {
