@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::wait::until;
 use zonemq_tests::web;
 
 /// An HTTP endpoint that handles one request at a time, with the status that the test chooses.
@@ -209,6 +210,46 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
     let taken = server.answer("200 OK").await;
     assert_eq!(taken["MessageId"], refused["MessageId"]);
     assert_eq!(taken["Message"], "an order");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_messages_of_an_endpoint_that_has_failed_for_an_hour_become_dead_letters() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let (topics, dead) = (Api::of(&cluster, 1), cluster.create_queue(1, "dead").await);
+    let (server, address) = HttpEndpoint::start().await;
+    let topic = topics.create_topic("orders", &[]).await;
+    let redrive = format!(r#"{{"deadLetterTargetArn":"{}"}}"#, dead.arn().await);
+    // No message runs out of attempts.
+    let retries = r#"{"healthyRetryPolicy":{"numRetries":100}}"#;
+    let attributes = [("RedrivePolicy", &*redrive), ("DeliveryPolicy", retries)];
+    topics
+        .subscribe(&topic, &format!("http://{address}/"), &attributes)
+        .await;
+    let asked = server.answer("200 OK").await;
+    let link = asked["SubscribeURL"].as_str().expect("a link");
+    assert_eq!(web::get(link).await.expect("an answer").status(), 200);
+
+    for _ in 0..150 {
+        topics.publish(&topic, "old").await;
+    }
+    let hanging = server.listener.accept().await.expect("a call");
+    cluster.advance_clock(1, Duration::from_hours(2)).await;
+    topics.publish(&topic, "new").await;
+    drop((hanging, server));
+    until("the old messages are dead letters", async || {
+        // Ends the pause of those that have had an attempt.
+        cluster.advance_clock(1, Duration::from_secs(1)).await;
+        dead.counts().await.visible >= 150
+    })
+    .await;
+    while dead.counts().await.visible > 0 {
+        for letter in dead.receive().await {
+            let envelope: Value =
+                serde_json::from_str(letter.body().expect("a body")).expect("JSON");
+            assert_eq!(envelope["Message"], "old");
+            dead.delete(&letter).await;
+        }
+    }
 }
 
 async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(

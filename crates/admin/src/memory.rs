@@ -38,6 +38,9 @@ pub struct LargeQueue {
     pub region: String,
     pub name: String,
     pub bytes: u64,
+    /// The ARN of the subscription, if the messages wait for an HTTP endpoint. Its URL could contain a password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subscription: Option<String>,
 }
 
 fn size(bytes: u64) -> String {
@@ -96,20 +99,27 @@ impl MemoryUse {
             Some(count @ 2..) => format!("Sends to the {count} largest queues are refused."),
             _ => format!("From {REFUSAL_PERCENT} % on a majority of the nodes, sends to the largest queues are refused."),
         });
-        let largest = fullest
-            .largest_queues
-            .iter()
-            .map(|it| format!("{} ({})", it.name, size(it.bytes)));
-        if largest.len() > 0 {
-            sentences.push(format!(
-                "Largest queues: {}.",
-                largest.collect::<Vec<_>>().join(", ")
-            ));
+        let largest = &fullest.largest_queues;
+        let queues = largest.iter().filter(|it| it.subscription.is_none());
+        let queues: Vec<_> = queues
+            .map(|it| format!("{} ({})", it.name, size(it.bytes)))
+            .collect();
+        sentences.extend(largest.iter().filter_map(|it| {
+            Some(format!(
+                "Messages for an HTTP endpoint take {}. Repair the endpoint, or drop them with its subscription: \
+                 `aws sns unsubscribe --subscription-arn {}`.",
+                size(it.bytes),
+                it.subscription.as_ref()?
+            ))
+        }));
+        if !queues.is_empty() {
+            sentences.push(format!("Largest queues: {}.", queues.join(", ")));
         }
-        sentences.push(
-            "Consume or purge messages, or give the nodes more memory (`--memory-budget`)."
-                .to_owned(),
-        );
+        if largest.is_empty() || !queues.is_empty() {
+            sentences.push(
+                "Consume or purge messages, or restart the nodes with more memory (`--memory-budget`).".to_owned(),
+            );
+        }
         sentences
     }
 }
@@ -144,5 +154,22 @@ mod tests {
             assert!(said(65, 0).contains(part), "{part}");
         }
         assert!(said(85, 3).contains("Sends to the 3 largest queues are refused."));
+    }
+
+    #[test]
+    fn backlog_of_an_http_endpoint_is_named_by_its_subscription_and_cannot_be_purged() {
+        let memory = MemoryUse {
+            refused_queues: 1,
+            largest_queues: vec![LargeQueue {
+                subscription: Some("arn:1".to_owned()),
+                ..LargeQueue::default()
+            }],
+            ..MemoryUse::default()
+        };
+        let said = MemoryUse::warnings([(1, &memory)]).join(" ");
+        assert!(
+            said.contains("--subscription-arn arn:1") && !said.contains("purge"),
+            "{said}"
+        );
     }
 }

@@ -146,6 +146,7 @@ impl Contexts {
             groups: groups.clone(),
             member_list: member_list.clone(),
             signer: signer.clone(),
+            dropped_messages: metrics.webhook_dropped.clone(),
         });
         let catalog = Arc::new(CatalogContext {
             world: world.clone(),

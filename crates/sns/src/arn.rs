@@ -57,6 +57,6 @@ pub(crate) fn subscription(
 }
 
 /// The ARN of a subscription.
-pub(crate) fn arn_of_subscription(topic: &TopicKey, id: SubscriptionId) -> String {
+pub fn arn_of_subscription(topic: &TopicKey, id: SubscriptionId) -> String {
     format!("{}:{id}", arn_of_topic(topic))
 }

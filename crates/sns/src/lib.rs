@@ -23,6 +23,7 @@ mod publish;
 mod subscriptions;
 mod topics;
 
+pub use arn::arn_of_subscription;
 pub use call::{Call, Failure, decode, is_asked, needs_no_topic};
 pub use contract::{ContractViolation, Contracts};
 pub use delivery_policy::DeliveryPolicy;

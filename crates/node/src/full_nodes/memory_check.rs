@@ -10,6 +10,7 @@ use zonemq_admin::memory::{LargeQueue, MemoryUse, WARNING_PERCENT};
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Pause};
+use zonemq_sns::arn_of_subscription;
 
 use crate::memory_budget::MemoryBudget;
 use crate::routing::router::Router;
@@ -60,16 +61,23 @@ enum Logged {
 }
 
 /// The queues, which are sorted by size, and the FIFO topics that hold most.
-fn largest(queues: &[(QueueKey, Candidate)], topics: &[(TopicKey, u64, u64)]) -> Vec<LargeQueue> {
+fn largest(
+    queues: &[(QueueKey, Candidate)],
+    topics: &[(TopicKey, u64, u64)],
+    groups: &[Arc<Group>],
+) -> Vec<LargeQueue> {
     let named = |account: &str, region: &str, name, bytes| LargeQueue {
         account: account.to_owned(),
         region: region.to_owned(),
         name,
         bytes,
+        subscription: None,
     };
     let queues = queues.iter().take(NAMED_QUEUES);
-    let queues =
-        queues.map(|(key, it)| named(&key.account, &key.region, key.name.clone(), it.bytes));
+    let queues = queues.map(|(key, it)| LargeQueue {
+        subscription: subscription_of(key, groups),
+        ..named(&key.account, &key.region, key.name.clone(), it.bytes)
+    });
     let topics = topics.iter().filter(|(_, bytes, _)| *bytes > 0);
     let topics = topics.map(|(key, bytes, _)| {
         named(
@@ -83,6 +91,21 @@ fn largest(queues: &[(QueueKey, Candidate)], topics: &[(TopicKey, u64, u64)]) ->
     all.sort_by_key(|it| Reverse(it.bytes));
     all.truncate(NAMED_QUEUES);
     all
+}
+
+/// The ARN of the subscription whose messages wait in this queue for an HTTP endpoint.
+fn subscription_of(queue: &QueueKey, groups: &[Arc<Group>]) -> Option<String> {
+    if !queue.is_outbox() {
+        return None;
+    }
+    let find = |state: &State| {
+        state
+            .topics()
+            .webhooks()
+            .find(|it| *it.subscription.queue == *queue)
+    };
+    let subscriber = groups.iter().find_map(|it| it.read(find))?;
+    Some(arn_of_subscription(&subscriber.topic, subscriber.id))
 }
 
 impl Check {
@@ -219,7 +242,7 @@ impl Check {
         }
         let mut queues: Vec<(QueueKey, Candidate)> = queues.into_iter().collect();
         queues.sort_by_key(|(_, it)| Reverse(it.bytes));
-        usage.largest_queues = largest(&queues, &topics);
+        usage.largest_queues = largest(&queues, &topics, groups);
         let largest = usage.largest_queues.first().map_or(0, |it| it.bytes);
         let is_refused =
             |bytes, level| refused_from(level, largest).is_some_and(|from| bytes >= from);

@@ -78,6 +78,7 @@ pub(crate) struct Metrics {
     channel_messages: Family<GroupLabels, Gauge>,
     channel_age: Family<GroupLabels, Gauge>,
     channel_dropped: Counter,
+    pub(crate) webhook_dropped: Counter,
     group_state: Family<StateLabels, Gauge>,
     waiting_receivers: Gauge,
     disk_free: Gauge,
@@ -160,6 +161,11 @@ impl Metrics {
                 registry,
                 "channel_dropped_messages",
                 "Messages that another group has refused, and that no other queue has taken",
+            ),
+            webhook_dropped: metric(
+                registry,
+                "webhook_dropped_messages",
+                "Messages that neither their HTTP endpoint nor a dead-letter queue has taken",
             ),
             channel_age: metric(
                 registry,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use prometheus_client::metrics::counter::Counter;
 use zonemq_world::AnyWorld;
 
 use crate::config::NodeConfig;
@@ -18,4 +19,6 @@ pub(crate) struct WebhookContext {
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) signer: Arc<Signer>,
+    /// Messages that neither their endpoint nor a dead-letter queue has taken.
+    pub(crate) dropped_messages: Counter,
 }

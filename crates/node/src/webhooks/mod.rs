@@ -3,6 +3,7 @@
 
 mod concurrency_limit;
 pub(crate) mod context;
+mod failures;
 mod hosts;
 mod server_address;
 pub(crate) mod tls;

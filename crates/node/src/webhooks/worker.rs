@@ -2,16 +2,18 @@
 //! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in
 //! transit is delivered again.
 
+mod undeliverable;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, StatusCode};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use zonemq_queue::command::{Command, CommandError, Notified, Outcome};
+use zonemq_queue::command::{Command, Notified, Outcome};
 use zonemq_queue::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
-use zonemq_queue::message::{Content, MessageAttributes, NewMessage};
 use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::Subscriber;
@@ -24,6 +26,7 @@ use zonemq_world::{Clock, Random, World};
 
 use super::concurrency_limit::Load;
 use super::context::WebhookContext;
+use super::failures::{Failures, Moment};
 use super::hosts::{Host, Permit};
 use super::server_address::Server;
 use crate::config::PlainHttp;
@@ -49,6 +52,7 @@ pub(super) struct Worker {
     subscription: SubscriptionId,
     links: Links,
     host: Arc<Host>,
+    failures: Mutex<Failures>,
 }
 
 /// The current settings of a subscription.
@@ -121,6 +125,7 @@ impl Worker {
             service,
             links,
             host,
+            failures: Mutex::default(),
         }
     }
 
@@ -141,6 +146,7 @@ impl Worker {
             if !settings.subscriber.is_confirmed() {
                 return worker.ask_to_confirm(&settings).await;
             }
+            worker.give_up_overdue().await;
             let Ok(received) = worker.next_messages(&settings, next).await else {
                 sleep(PAUSE).await;
                 continue;
@@ -315,30 +321,20 @@ impl Worker {
         } = settings;
         let queue = QueueKey::clone(&subscriber.subscription.queue);
         let handle = received.message.receipt_handle;
-        let (id, form) = (self.subscription, subscriber.subscription.form);
-        let signature = match form {
-            DeliveryFormat::Envelope => self.node.signer.sign_notification(&received).await,
-            DeliveryFormat::Raw => None,
-        };
-        let (links, signature) = (&self.links, signature.as_ref());
-        let request = http_delivery::notification(
-            &received,
-            id,
-            form,
-            &policy.content_type,
-            links,
-            signature,
-        );
-        if let Some(request) = request {
+        if let Some(request) = self.request(&received, settings).await {
             let body = request.body().clone();
             let chaos = self
                 .node
                 .config
                 .chaos()
                 .map(|chaos| (chaos, request.clone()));
-            let begun = Instant::now();
+            let (begun, began_at) = (Instant::now(), self.now());
             let refusal = self.post(server, request).await.err();
             let took = begun.elapsed();
+            match refusal {
+                None => self.failures.lock().succeeded(self.now()),
+                Some(_) => self.failures.lock().failed(began_at, self.now()),
+            }
             if let (None, Some((chaos, again))) = (&refusal, chaos)
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
             {
@@ -366,15 +362,12 @@ impl Worker {
                     let command = Command::ChangeMessageVisibilities { queue, changes };
                     return self.ask(command).await.map(drop);
                 }
-                if let Some(dead_letters) = &subscriber.dead_letter_queue {
-                    let dead_letter = dead_letter(received.message.content, body, form);
-                    if !self
-                        .send_to_dead_letter_queue(server, dead_letters, dead_letter)
-                        .await?
-                    {
-                        // The message returns after its visibility timeout.
-                        return Ok(());
-                    }
+                if !self
+                    .give_up(received.message.content, body, settings)
+                    .await?
+                {
+                    // The message returns after its visibility timeout.
+                    return Ok(());
                 }
             }
         }
@@ -383,32 +376,32 @@ impl Worker {
         self.ask(delete).await.map(drop)
     }
 
-    /// Sends the message to the dead-letter queue before it is deleted: a duplicate is better than a loss. Returns
-    /// whether the message can be deleted.
-    async fn send_to_dead_letter_queue(
+    /// The request that delivers a message, unless the message is not for this endpoint.
+    async fn request(
         &self,
-        server: &HttpEndpoint,
-        queue: &QueueKey,
-        dead_letter: NewMessage,
-    ) -> Result<bool, Unavailable> {
-        let (queue, messages) = (queue.clone(), vec![dead_letter]);
-        let command = Command::SendMessages { queue, messages };
-        let refused = match self.node.router.execute(command, None).await? {
-            Ok(Outcome::Sent(mut sent)) => sent.pop().and_then(Result::err),
-            Ok(_) => None,
-            Err(error) => Some(error),
+        message: &Notified,
+        settings: &DeliverySettings,
+    ) -> Option<Request<Bytes>> {
+        let (id, form) = (self.subscription, settings.subscriber.subscription.form);
+        let signature = match form {
+            DeliveryFormat::Envelope => self.node.signer.sign_notification(message).await,
+            DeliveryFormat::Raw => None,
         };
-        match refused {
-            None => Ok(true),
-            Some(
-                error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. }),
-            ) => {
-                let why = format!("its dead-letter queue rejects it: {error}");
-                self.log_failure(server, "has lost a message", &why);
-                Ok(true)
-            }
-            // A full disk, for example.
-            Some(_) => Ok(false),
+        let content_type = &settings.policy.content_type;
+        http_delivery::notification(
+            message,
+            id,
+            form,
+            content_type,
+            &self.links,
+            signature.as_ref(),
+        )
+    }
+
+    fn now(&self) -> Moment {
+        Moment {
+            stamp: self.service.group.time().now(),
+            advanced_millis: self.service.group.read(State::advanced_millis),
         }
     }
 
@@ -444,22 +437,5 @@ impl Worker {
         if self.node.router.failures.admits(&sentence) {
             tracing::warn!("{sentence}");
         }
-    }
-}
-
-/// The message as the server would have received it.
-fn dead_letter(content: Content, body: Bytes, form: DeliveryFormat) -> NewMessage {
-    let attributes = match form {
-        DeliveryFormat::Envelope => MessageAttributes::new(),
-        DeliveryFormat::Raw => content.attributes,
-    };
-    NewMessage {
-        content: Content {
-            body,
-            attributes,
-            ..content
-        },
-        delay: None,
-        message_group: None,
     }
 }

@@ -6,7 +6,7 @@ use super::stored_notification::StoredNotification;
 use super::{Messages, StoredMessage};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{Notified, Outcome};
-use crate::ids::SubscriptionId;
+use crate::ids::{QueueId, SubscriptionId};
 use crate::message::{ContentLocation, LoggedMessage, ReceivedMessage, SequenceNumber};
 use crate::time::{Millis, Seconds};
 use crate::topics::published::Published;
@@ -46,6 +46,19 @@ impl Messages {
         } else {
             Outcome::Received(received)
         }
+    }
+
+    /// See [`State::visible_sent_by`](crate::state::State::visible_sent_by).
+    pub(crate) fn visible_sent_by(
+        &self,
+        queue: QueueId,
+        time: Millis,
+        max: usize,
+    ) -> Vec<Notified<ContentLocation>> {
+        let old = self.by_key.iter().take_while(|(_, it)| it.sent_at <= time);
+        let visible = old.filter(|(key, _)| self.visible_message(*key).is_some());
+        let messages = visible.take(max).map(|(key, _)| self.delivery(queue, key));
+        self.notified(messages.collect())
     }
 
     /// Received messages with the data of notifications.

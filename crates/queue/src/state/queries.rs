@@ -3,6 +3,7 @@
 use super::State;
 use crate::channels::Item;
 use crate::cluster::legacy_policies::PolicyOf;
+use crate::command::Notified;
 use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, RequestId, TopicKey, partition_of};
 use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
@@ -48,6 +49,19 @@ impl State {
     pub fn visible_messages(&self, queue: &QueueKey) -> u64 {
         let partition = self.partitions.find(queue);
         partition.map_or(0, |partition| partition.messages.counts().visible)
+    }
+
+    /// The first `max` visible messages of an HTTP endpoint's queue that were sent by this time. This does not receive them,
+    /// so their receipt handles only name them.
+    pub fn visible_sent_by(
+        &self,
+        outbox: &QueueKey,
+        time: Millis,
+        max: usize,
+    ) -> Vec<Notified<ContentLocation>> {
+        let partition = self.partitions.find(outbox);
+        let found = partition.map(|it| it.messages.visible_sent_by(it.queue, time, max));
+        found.unwrap_or_default()
     }
 
     /// The likely size of the contents that the next receive from a queue returns.

@@ -1,0 +1,102 @@
+//! Decides when an endpoint counts as dead, so that its old messages are given up without further attempts.
+
+use zonemq_queue::time::Millis;
+
+/// SNS retries a message for an hour at most.
+const HOUR_MILLIS: u64 = 3_600_000;
+/// No more than this counts of the time between two failures. In the rest, the endpoint was not called: there were no
+/// messages, or the cluster was down.
+const LONGEST_GAP_MILLIS: u64 = HOUR_MILLIS / 6;
+
+/// A point in queue time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Moment {
+    /// The time of the leader.
+    pub(super) stamp: Millis,
+    /// By how much a test has advanced the clock. All of that counts, since it stands for time in which calls go on.
+    pub(super) advanced_millis: u64,
+}
+
+/// The failed calls of this leader to one endpoint since the last success.
+#[derive(Debug, Default)]
+pub(super) struct Failures {
+    /// The end of the last call, whatever its result.
+    last_call: Option<Moment>,
+    /// For how long calls have failed; `None` after a success.
+    failing_millis: Option<u64>,
+}
+
+impl Failures {
+    pub(super) fn succeeded(&mut self, now: Moment) {
+        (self.last_call, self.failing_millis) = (Some(now), None);
+    }
+
+    pub(super) fn failed(&mut self, began: Moment, now: Moment) {
+        let last = self.last_call.replace(now);
+        // A concurrent call may have succeeded after this one began.
+        let since = last.filter(|it| self.failing_millis.is_some() || it.stamp > began.stamp);
+        let since = since.unwrap_or(began);
+        *self.failing_millis.get_or_insert(0) +=
+            now.stamp.millis_since(since.stamp).min(LONGEST_GAP_MILLIS)
+                + now.advanced_millis.saturating_sub(since.advanced_millis);
+    }
+
+    /// If the endpoint is dead: messages that were sent by this time were an hour old at its last failure.
+    pub(super) fn overdue_until(&self) -> Option<Millis> {
+        let last = self
+            .last_call
+            .filter(|_| self.failing_millis >= Some(HOUR_MILLIS))?;
+        let time = last.stamp.0.saturating_add(last.advanced_millis);
+        Some(Millis(time.saturating_sub(HOUR_MILLIS)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(minute: u64) -> Moment {
+        Moment {
+            stamp: Millis(minute * 60_000),
+            advanced_millis: 0,
+        }
+    }
+
+    fn failing_in(minutes: impl IntoIterator<Item = u64>) -> Failures {
+        let mut failures = Failures::default();
+        for minute in minutes {
+            failures.failed(at(minute), at(minute));
+        }
+        failures
+    }
+
+    #[test]
+    fn endpoint_is_dead_after_an_hour_of_failures_until_its_next_success() {
+        assert_eq!(failing_in(100..160).overdue_until(), None);
+        let mut failures = failing_in(100..=160);
+        assert_eq!(failures.overdue_until(), Some(at(100).stamp));
+        failures.succeeded(at(161));
+        failures.failed(at(160), at(162));
+        assert_eq!(failures.overdue_until(), None);
+    }
+
+    #[test]
+    fn time_without_calls_does_not_make_an_endpoint_dead() {
+        assert_eq!(failing_in([120]).overdue_until(), None);
+        assert_eq!(failing_in([0, 1, 120, 121]).overdue_until(), None);
+    }
+
+    #[test]
+    fn advance_of_the_clock_counts_only_after_a_failing_call_has_begun() {
+        let advanced = Moment {
+            advanced_millis: 2 * HOUR_MILLIS,
+            ..at(2)
+        };
+        for (began, is_dead) in [(at(1), true), (advanced, false)] {
+            let mut failures = Failures::default();
+            failures.succeeded(at(0));
+            failures.failed(began, advanced);
+            assert_eq!(failures.overdue_until().is_some(), is_dead);
+        }
+    }
+}

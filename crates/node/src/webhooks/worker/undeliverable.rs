@@ -1,0 +1,140 @@
+//! Messages that an endpoint will not get: they go to the dead-letter queue of its subscription, or are dropped.
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::Instant;
+use zonemq_queue::command::{Command, CommandError, Notified, Outcome};
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::message::{Content, ContentLocation, MessageAttributes, NewMessage};
+use zonemq_queue::topics::subscription::DeliveryFormat;
+
+use super::{DeliverySettings, RESPONSE_TIMEOUT, Worker};
+use crate::routing::router::Unavailable;
+
+/// The most overdue messages that are given up in one step, and the size of their bodies at which it ends.
+const STEP_MESSAGES: usize = 100;
+const STEP_BYTES: u32 = 1 << 20;
+
+impl Worker {
+    /// Gives up the old messages of a dead endpoint. If it hangs, its attempts end far more slowly than messages arrive.
+    /// After an error or the time of one call, the rest waits for the next attempt: the endpoint may be repaired by then.
+    pub(super) async fn give_up_overdue(&self) {
+        let began = Instant::now();
+        while began.elapsed() < RESPONSE_TIMEOUT && self.give_up_next().await == Some(true) {}
+    }
+
+    /// Returns whether all messages of this step are gone, or `None` if none is.
+    async fn give_up_next(&self) -> Option<bool> {
+        let until = self.failures.lock().overdue_until()?;
+        let settings = self.settings()?;
+        let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
+        let overdue = self.service.group.read(|state| {
+            let is_supported = state.cluster().rules.supports_deletes_by_id();
+            is_supported.then(|| state.visible_sent_by(&queue, until, STEP_MESSAGES))
+        })?;
+        let mut bytes = 0;
+        let step = overdue.into_iter().take_while(|it| {
+            let fits = bytes < STEP_BYTES;
+            bytes += it.message.content.length;
+            fits
+        });
+        let step = step.map(async |it| {
+            let name = (it.message.receipt_handle.message, it.message.id);
+            self.give_up_unread(it, &settings).await?.then_some(name)
+        });
+        let results = join_all(step.collect::<Vec<_>>()).await;
+        let messages: Vec<_> = results.iter().flatten().copied().collect();
+        if messages.is_empty() {
+            return None;
+        }
+        let why = "messages that are older than an hour are not sent any more";
+        self.log_failure(&settings.server, "has failed for an hour", why);
+        let delete = Command::DeleteMessagesById { queue, messages };
+        self.ask(delete).await.ok()??;
+        Some(results.iter().all(Option::is_some))
+    }
+
+    /// Like [`give_up`](Self::give_up), but reads the body, and only if it is needed. `None` after an error.
+    async fn give_up_unread(
+        &self,
+        message: Notified<ContentLocation>,
+        settings: &DeliverySettings,
+    ) -> Option<bool> {
+        if settings.subscriber.dead_letter_queue.is_none() {
+            self.node.dropped_messages.inc();
+            return Some(true);
+        }
+        let read = self
+            .service
+            .group
+            .read_bodies(Ok(Outcome::Notified(vec![message])));
+        let Ok(Outcome::Notified(mut read)) =
+            self.service.encryption.decrypt_reply(read.await.ok()?)
+        else {
+            return None;
+        };
+        let message = read.pop()?;
+        let Some(request) = self.request(&message, settings).await else {
+            return Some(true);
+        };
+        let (content, body) = (message.message.content, request.into_body());
+        self.give_up(content, body, settings).await.ok()
+    }
+
+    /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. `body` is what the
+    /// endpoint would have got. Returns whether the message can be deleted.
+    pub(super) async fn give_up(
+        &self,
+        content: Content,
+        body: Bytes,
+        settings: &DeliverySettings,
+    ) -> Result<bool, Unavailable> {
+        let Some(queue) = &settings.subscriber.dead_letter_queue else {
+            self.node.dropped_messages.inc();
+            return Ok(true);
+        };
+        let command = Command::SendMessages {
+            queue: QueueKey::clone(queue),
+            messages: vec![dead_letter(
+                content,
+                body,
+                settings.subscriber.subscription.form,
+            )],
+        };
+        let refused = match self.node.router.execute(command, None).await? {
+            Ok(Outcome::Sent(mut sent)) => sent.pop().and_then(Result::err),
+            Ok(_) => None,
+            Err(error) => Some(error),
+        };
+        match refused {
+            None => Ok(true),
+            Some(
+                error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. }),
+            ) => {
+                let why = format!("its dead-letter queue rejects it: {error}");
+                self.log_failure(&settings.server, "has lost a message", &why);
+                self.node.dropped_messages.inc();
+                Ok(true)
+            }
+            // A full disk, for example.
+            Some(_) => Ok(false),
+        }
+    }
+}
+
+/// The message as the server would have received it.
+fn dead_letter(content: Content, body: Bytes, form: DeliveryFormat) -> NewMessage {
+    let attributes = match form {
+        DeliveryFormat::Envelope => MessageAttributes::new(),
+        DeliveryFormat::Raw => content.attributes,
+    };
+    NewMessage {
+        content: Content {
+            body,
+            attributes,
+            ..content
+        },
+        delay: None,
+        message_group: None,
+    }
+}
