@@ -228,7 +228,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SuccessorRunsTwice => "groups slow-transfer",
         Bug::OutdatedKeysServe => "groups deleted-key",
         Bug::OutdatedLeaderStays => "groups keys-with-cut-link",
-        Bug::ReplayLosesTime | Bug::RestartIgnoresLag => "groups queue-time",
+        Bug::ReplayLosesTime | Bug::RestartIgnoresLag | Bug::SkippedTimeAges => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",
         Bug::DeduplicatedByArrival => "groups stalled-publish",
         Bug::LateReplyConfirmsLeader => "groups deposed-leader",

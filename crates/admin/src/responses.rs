@@ -108,6 +108,9 @@ pub struct Status {
     /// The replicas of this node, that of the cluster's own group first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,
+    /// How far the queue time of any of its groups is behind its wall clock. Absent up to a minute.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue_time_lag_seconds: Option<u64>,
 }
 
 impl Status {

@@ -197,6 +197,8 @@ bugs! {
     ReplayLosesTime = "replay-loses-time",
     /// After a restart of all nodes, the queue time is that of the wall clocks, although it had been behind them.
     RestartIgnoresLag = "restart-ignores-lag",
+    /// A restart corrects a large lag of the queue time without an entry, so that new messages expire.
+    SkippedTimeAges = "skipped-time-ages",
     /// The copy of a snapshot starts over with each new leader.
     CopyStartsOver = "copy-starts-over",
     /// The deduplication interval of a published message begins when it arrives from another group.

@@ -235,6 +235,8 @@ pub enum Command {
         /// At most 100. The id is compared, since another queue of the same name has other messages.
         messages: Vec<(MessageKey, MessageId)>,
     },
+    /// The stamp of this batch corrects a clock that was behind by so much. Messages have not aged by that. Since rules 15.
+    SkipTime { millis: u64 },
 }
 
 /// Whether the 60-second waiting times of AWS apply.
@@ -278,6 +280,7 @@ impl Command {
             | Command::Publish { .. }
             | Command::ListQueues { .. }
             | Command::AdvanceClock { .. }
+            | Command::SkipTime { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
             | Command::Group(_)
@@ -330,6 +333,7 @@ impl Command {
             Command::DeleteMessages { .. } => "DeleteMessages",
             Command::ChangeMessageVisibilities { .. } => "ChangeMessageVisibilities",
             Command::AdvanceClock { .. } => "AdvanceClock",
+            Command::SkipTime { .. } => "SkipTime",
             Command::TagQueue { .. } => "TagQueue",
             Command::UntagQueue { .. } => "UntagQueue",
             Command::ListQueueTags { .. } => "ListQueueTags",
@@ -384,6 +388,7 @@ impl Command {
             | Command::DeleteMessages { .. }
             | Command::ChangeMessageVisibilities { .. }
             | Command::AdvanceClock { .. }
+            | Command::SkipTime { .. }
             | Command::TagQueue { .. }
             | Command::UntagQueue { .. }
             | Command::AddPermission { .. }
@@ -432,6 +437,7 @@ impl Command {
             | Command::ChangeMessageVisibilities { .. }
             | Command::MoveMessages { .. }
             | Command::AdvanceClock { .. }
+            | Command::SkipTime { .. }
             | Command::RegisterNode { .. }
             | Command::RaiseRules { .. }
             | Command::Group(_)

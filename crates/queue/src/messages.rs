@@ -44,6 +44,7 @@ use crate::messages::fifo_order::FifoOrder;
 use crate::messages::identity::Identity;
 use crate::messages::receive_attempts::ReceiveAttempts;
 use crate::queues::attributes::QueueAttributes;
+use crate::state::skipped_time::SkippedTime;
 use crate::state::work_budget::WorkBudget;
 use crate::time::{Millis, Seconds};
 
@@ -134,18 +135,21 @@ impl Messages {
     }
 
     /// Ends delays and timeouts that are due and drops expired messages, as far as the work budget of the batch allows.
+    /// Returns whether expired messages are left.
     pub(crate) fn advance(
         &mut self,
         now: Millis,
         attributes: &QueueAttributes,
+        skipped: &SkippedTime,
         budget: &mut WorkBudget,
         rules: RulesVersion,
-    ) {
-        while let Some(key) = self.expired(now, attributes.message_retention_period)
-            && budget.take_step()
-        {
-            self.remove(key);
-        }
+    ) -> bool {
+        let holds_expired = loop {
+            match self.expired(now, attributes.message_retention_period, skipped) {
+                Some(key) if budget.take_step() => drop(self.remove(key)),
+                left => break left.is_some(),
+            }
+        };
         self.end_delays(now, attributes.delay, budget, rules);
         while let Some((until, key)) = self.in_flight.first().copied()
             && until <= now
@@ -167,6 +171,7 @@ impl Messages {
             self.aging.len() + self.older.len() as u64,
             "every message ages"
         );
+        holds_expired
     }
 
     fn visible(&self) -> u64 {
@@ -231,6 +236,7 @@ impl Messages {
         &self,
         now: Millis,
         attributes: &QueueAttributes,
+        skipped: &SkippedTime,
         rules: RulesVersion,
     ) -> bool {
         let is_due = |moment: Option<Millis>| moment.is_some_and(|until| until <= now);
@@ -238,19 +244,23 @@ impl Messages {
             || is_due(self.in_flight.first().map(|(until, _)| *until))
             || self.has_old_delays(rules)
             || self
-                .expired(now, attributes.message_retention_period)
+                .expired(now, attributes.message_retention_period, skipped)
                 .is_some()
     }
 
     /// The next time at which a hidden message becomes visible, or a blocked FIFO group can become available.
-    pub(crate) fn next_change_at(&self, attributes: &QueueAttributes) -> Option<Millis> {
+    pub(crate) fn next_change_at(
+        &self,
+        attributes: &QueueAttributes,
+        skipped: &SkippedTime,
+    ) -> Option<Millis> {
         let delayed = self.next_delay_ends_at(attributes.delay);
         let in_flight = self.in_flight.first().map(|(until, _)| *until);
         let expiry = match &self.order {
             Order::Standard(_) => None,
             Order::Fifo { .. } => in_flight
                 .and(self.oldest())
-                .map(|(sent_at, _)| sent_at + attributes.message_retention_period),
+                .map(|(sent_at, _)| skipped.end_of(sent_at, attributes.message_retention_period)),
         };
         delayed.into_iter().chain(in_flight).chain(expiry).min()
     }

@@ -11,6 +11,7 @@ pub mod inspect;
 mod memory;
 mod queries;
 pub(crate) mod sessions;
+pub(crate) mod skipped_time;
 pub mod snapshot;
 pub(crate) mod work_budget;
 
@@ -35,6 +36,7 @@ use crate::state::clock::QueueClock;
 use crate::state::garbage::Garbage;
 use crate::state::hash::stable_hash;
 use crate::state::sessions::Sessions;
+use crate::state::skipped_time::SkippedTime;
 use crate::state::work_budget::WorkBudget;
 use crate::time::Millis;
 use crate::topics::Topics;
@@ -45,6 +47,7 @@ pub use queries::Readiness;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     pub(crate) clock: QueueClock,
+    pub(crate) skipped: SkippedTime,
     pub(crate) catalog: Catalog,
     /// One for each queue of the catalog.
     pub(crate) partitions: Partitions,
@@ -261,6 +264,7 @@ impl State {
                 self.change_visibilities(queue, changes, context)
             }
             Command::AdvanceClock { millis } => Ok(self.advance_clock(*millis, context)),
+            Command::SkipTime { millis } => Ok(self.skip_time(*millis)),
             Command::TagQueue { queue, tags } => self.catalog.find_mut(queue)?.tag(tags),
             Command::UntagQueue { queue, keys } => {
                 self.catalog.find_mut(queue)?.untag(keys);
@@ -340,6 +344,11 @@ impl State {
         self.clock.advance(millis);
         context.events.push(Event::ClockAdvanced);
         Outcome::ClockAdvanced(self.clock.now())
+    }
+
+    fn skip_time(&mut self, millis: u64) -> Outcome<ContentLocation> {
+        self.skipped.add(self.clock.now(), millis);
+        Outcome::Done
     }
 
     /// Switches to the next rules. If they evaluate policies differently, the existing ones are marked.

@@ -3,6 +3,7 @@
 //! Peers that kept running know the time. A peer that has not heard the last leader may be ahead of that leader's
 //! stamps, so it subtracts the possible difference. If all nodes were restarted, none of them knows the time: the
 //! leader then takes the median of the wall clocks, once, less the [lag](crate::clock::lag_notes) that they had before.
+//! A large lag, as after the pause of a virtual machine, is corrected then, by an entry that keeps messages from aging by it.
 //!
 //! Afterwards, a follower asks each new leader for its time. Entries alone would leave it behind, because it cannot tell
 //! how long ago they were stamped.
@@ -16,9 +17,12 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::command::{Batch, Command, Request};
+use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::time::Millis;
 use zonemq_wal::GroupId;
 
+use crate::applied::{self, Applied};
 use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::queue_time::{QueueTime, TimeReply};
 use crate::clock::wall_clock::MAX_CLOCK_OFFSET;
@@ -26,10 +30,11 @@ use crate::codec;
 use crate::elections::leadership::Leadership;
 use crate::members::Membership;
 use crate::raft::Raft;
-use crate::timing::QUORUM_LEASE;
+use crate::storage::entry;
+use crate::timing::{QUORUM_LEASE, millis};
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
-use crate::types::NodeId;
+use crate::types::{NodeId, Payload};
 
 /// A peer that does not answer in this time counts as not asked.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -48,6 +53,7 @@ const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct ClockSync {
     pub(crate) time: QueueTime,
     pub(crate) raft: Raft,
+    pub(crate) applied: Applied,
     pub(crate) peers: Peers,
     pub(crate) group: GroupId,
     pub(crate) membership: Membership,
@@ -68,10 +74,7 @@ impl ClockSync {
             {
                 followed = self.follow(leader).await.then_some(now);
             }
-            if let Some(millis) = self.time.wall_clock_ahead_millis() {
-                let term = self.time.term();
-                self.lag_notes.note(self.group, NotedLag { term, millis });
-            }
+            self.time.note_lag(&self.lag_notes, self.group);
             let is_due = |leader| {
                 leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader)
             };
@@ -130,13 +133,14 @@ impl ClockSync {
             if let Some(time) = known(&samples) {
                 return self.time.settle(term, time);
             }
-            if leads && is_enough() {
+            if leads
+                && is_enough()
+                && let Some(time) = self.time_after_restart(&samples).await
+            {
                 tracing::info!(
                     ?samples,
                     "no node knows the queue time: it is set from the wall clocks"
                 );
-                let by_walls = agreed(&samples);
-                let time = with_noted_lag(&samples).map_or(by_walls, |it| it.min(by_walls));
                 return self.time.settle(term, time);
             }
             let pause = if leads { LEADER_PAUSE } else { FOLLOWER_PAUSE };
@@ -145,6 +149,39 @@ impl ClockSync {
                 () = sleep(pause) => {}
             }
         }
+    }
+
+    /// The time with which this leader continues; `None` if it must try again. No node learns of a corrected time before
+    /// its entry is committed, so no later leader can use that time without the entry.
+    async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
+        let (by_walls, began) = (agreed(samples), Instant::now());
+        let is_far_behind = |time| by_walls.millis_since(time) > millis(MAX_CLOCK_OFFSET);
+        let lagging = with_noted_lag(samples).map_or(by_walls, |it| it.min(by_walls));
+        if !is_far_behind(lagging) {
+            return Some(lagging);
+        } else if is_injected(Bug::SkippedTimeAges) {
+            return Some(by_walls);
+        } else if !self.is_followed() {
+            return None;
+        }
+        // The notes may be older than the last correction.
+        let (lagging, rules) = applied::read(&self.applied, |state| {
+            (lagging.max(state.latest_stamp()), state.cluster().rules)
+        });
+        if !is_far_behind(lagging) || !rules.supports_skipped_time() {
+            return Some(lagging);
+        }
+        let skipped = by_walls.millis_since(lagging);
+        self.raft
+            .client_write(correction(by_walls, skipped))
+            .await
+            .ok()?;
+        tracing::warn!(
+            "the queue time was {} s behind the wall clocks, and is corrected: delays and visibility timeouts end early, \
+             but no message expires by that",
+            skipped / 1000
+        );
+        Some(Millis(by_walls.0 + millis(began.elapsed())))
     }
 
     /// Returns the answers of the peers, followed by this node's own.
@@ -204,6 +241,27 @@ impl ClockSync {
         let applied = metrics.last_applied;
         applied.is_some_and(|last| last.leader_id.term == metrics.current_term)
     }
+}
+
+/// The entry that sets the queue time to `stamp` by skipping so many milliseconds.
+fn correction(stamp: Millis, millis: u64) -> Payload {
+    let request = Request {
+        // No two corrections have the same stamp.
+        id: RequestId {
+            session: SessionId(stamp.0),
+            sequence: 0,
+        },
+        finished_below: 0,
+        requester: None,
+        max_bytes: None,
+        command: Command::SkipTime { millis },
+    };
+    let batch = Batch {
+        stamp,
+        nonce: 0,
+        requests: vec![request],
+    };
+    entry::encode_batch(batch, || unreachable!("it has no messages"))
 }
 
 /// Asks for the queue time. Older releases send an empty request.
@@ -303,25 +361,16 @@ fn agreed(samples: &[ClockSample]) -> Millis {
     own.clamp(earliest, latest)
 }
 
-/// The queue time according to the nodes that have noted their lag in the latest term. A large lag is dropped, so that a
-/// restart can correct a queue time that is wrong.
+/// The queue time according to the nodes that have noted their lag in the latest term.
 fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
     let noted = samples
         .iter()
         .filter_map(|it| Some((it.reply.wall, it.noted_lag?)));
     let latest = noted.clone().map(|(_, lag)| lag.term).max()?;
-    let is_small =
-        |lag: &NotedLag| i128::from(lag.millis) <= MAX_CLOCK_OFFSET.as_millis().cast_signed();
-    let times: Vec<Millis> = noted
-        .filter(|(_, lag)| lag.term == latest && is_small(lag))
-        .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())))
-        .collect();
-    if times.is_empty() {
-        tracing::warn!(
-            "the queue time was more than a minute behind the wall clocks, and jumps ahead: timeouts end early"
-        );
-    }
-    (!times.is_empty() && !is_injected(Bug::RestartIgnoresLag)).then(|| median(times.into_iter()))
+    let times = noted
+        .filter(|(_, lag)| lag.term == latest)
+        .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())));
+    (!is_injected(Bug::RestartIgnoresLag)).then(|| median(times))
 }
 
 /// The median. Of an even number of values, the earlier one of the two in the middle.
@@ -365,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn restart_keeps_the_lag_of_the_latest_term_unless_it_is_over_a_minute() {
+    fn restart_keeps_the_lag_of_the_latest_term() {
         let time = |lags: [Option<(u64, i64)>; 3]| {
             let mut samples = walls(&[100_000; 3]);
             for (sample, lag) in samples.iter_mut().zip(lags) {
@@ -378,7 +427,7 @@ mod tests {
             Some(80_000)
         );
         assert_eq!(time([Some((1, 0)), Some((2, 20_000)), None]), Some(80_000));
-        assert_eq!(time([Some((1, 0)), Some((2, 61_000)), None]), None);
+        assert_eq!(time([Some((1, 0)), Some((2, 61_000)), None]), Some(39_000));
         assert_eq!(time([None; 3]), None);
     }
 

@@ -160,6 +160,7 @@ impl Group {
         ));
         tasks.spawn(tracking::follow(raft.clone(), members_sender));
         let clock_sync = ClockSync {
+            applied: store.applied.clone(),
             time: store.time.clone(),
             raft: raft.clone(),
             peers: peers.clone(),
@@ -442,6 +443,7 @@ impl Group {
 
     /// Shuts Raft down.
     pub async fn stop(&self) {
+        self.time.note_lag(&self.host.lag_notes, self.id());
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "Raft was not shut down cleanly");
         }

@@ -1,10 +1,12 @@
 //! Nodes are restarted in turn, and groups move. Their queue time must not fall behind. Then the wall clocks are set
-//! forward, and all nodes are killed at once: a hidden message must not return early.
+//! forward, and all nodes are killed at once: a hidden message must not return early. Last, all machines sleep for longer
+//! than the retention period: a restart must correct the time, and delete nothing.
 
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use serde_json::json;
+use zonemq_queue::state::State;
 use zonemq_world::World;
 
 use super::operator::{Operator, sqs};
@@ -70,6 +72,49 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             "visibility: a message that was hidden for {HIDDEN:?} is back after {hidden:?}"
         ));
     }
-    violations.extend(operator.invariants.take_violations());
+    let result = restart_after_sleep(&mut operator, &queues);
+    violations.extend(operator.violations(result));
     Ok(violations)
+}
+
+fn restart_after_sleep(operator: &mut Operator, queues: &[String]) -> anyhow::Result<()> {
+    const DAY_MILLIS: i64 = 86_400_000;
+    for (index, host) in operator.cluster.hosts.iter().enumerate() {
+        // One wall clock is also wrong.
+        host.world
+            .clock()
+            .jump(DAY_MILLIS * if index == 1 { 365 } else { 5 });
+    }
+    operator.pass(Duration::from_secs(2))?;
+    for queue in queues {
+        operator.sqs("SendMessage", queue, json!({"MessageBody": "new"}))?;
+    }
+    for _ in 0..2 {
+        operator.restart(
+            &operator.cluster.indexes().collect::<Vec<_>>(),
+            Duration::from_secs(1),
+        )?;
+        operator.settle()?;
+    }
+    // The client's signatures are out of date now, so the leaders must find expired messages by themselves.
+    operator.pass(Duration::from_secs(2))?;
+    for group in operator.groups() {
+        let leader = operator
+            .cluster
+            .leader_of(group)
+            .and_then(|it| operator.cluster.replica(it, group));
+        let left = leader.context("there is no leader")?.read(State::messages);
+        ensure!(
+            left == 2,
+            "retention: {left} of 2 messages are left after a sleep and a restart"
+        );
+        let (_, ahead) = queue_time_error_millis(&operator.cluster, group)
+            .context("no leader knows the time")?;
+        let error = ahead - 5 * DAY_MILLIS;
+        ensure!(
+            error.abs() < 60_000,
+            "queue time: it is wrong by {error} ms after a restart"
+        );
+    }
+    Ok(())
 }

@@ -112,6 +112,7 @@ fn main_action<'r>(
             return RequestedAction::of_topic(state, topic, "sns:Publish".to_owned());
         }
         Command::AdvanceClock { .. }
+        | Command::SkipTime { .. }
         | Command::MoveMessages { .. }
         | Command::RegisterNode { .. }
         | Command::RaiseRules { .. }

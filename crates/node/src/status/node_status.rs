@@ -45,6 +45,10 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         CopyState::Empty => (ReplicaCopy::Empty, None),
         CopyState::Filling { until } => (ReplicaCopy::Filling, Some(until)),
     };
+    let lags = node
+        .groups
+        .replicas()
+        .filter_map(|it| it.group.time().large_lag());
     Status {
         cluster: config.cluster.clone(),
         cluster_fingerprint: node.router.peers.cluster_id().map(|id| (id >> 96) as u32),
@@ -92,6 +96,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         leaves_slow_zones: config.leaves_slow_zones,
         hand_overs: node.slow_zones.hand_overs(),
         replicas: None,
+        queue_time_lag_seconds: lags.max().map(|lag| lag.as_secs()),
     }
 }
 

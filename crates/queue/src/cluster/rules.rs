@@ -21,7 +21,8 @@
 //! | 12 | queues can be spread over all queue groups | the same |
 //! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | the next release |
 //! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones; a dead letter keeps the time of its move; a receive can have a limit in bytes. Rules 12 can be raised to these in one step | 0.4.0 |
-//! | 15, only in the simulator's build | message keys have gaps | |
+//! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
+//! | 16, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules of the released build.
-const RELEASED: u16 = 14;
+const RELEASED: u16 = 15;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -209,6 +210,11 @@ impl RulesVersion {
     /// Whether the log can hold [a limit for the size of a receive](crate::command::Request::max_bytes).
     pub fn limit_bytes_of_receives(self) -> bool {
         self.0 >= 14
+    }
+
+    /// Whether the clock can [skip time](crate::command::Command::SkipTime) without making messages expire.
+    pub fn supports_skipped_time(self) -> bool {
+        self.0 >= 15
     }
 
     /// Whether a build that knows these rules accepts receipt handles with dots.

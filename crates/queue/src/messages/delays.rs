@@ -132,6 +132,7 @@ mod tests {
     use crate::message::{ContentLocation, LoggedMessage};
     use crate::messages::identity::Identity;
     use crate::queues::attributes::QueueAttributes;
+    use crate::state::skipped_time::SkippedTime;
 
     #[test]
     fn new_messages_do_not_overtake_messages_whose_delay_has_ended() {
@@ -155,10 +156,22 @@ mod tests {
         };
         send(&mut messages, 900);
         let no_delay = QueueAttributes::defaults_for(&queue);
-        messages.advance(now, &no_delay, &mut WorkBudget::of(0), rules);
+        messages.advance(
+            now,
+            &no_delay,
+            &SkippedTime::default(),
+            &mut WorkBudget::of(0),
+            rules,
+        );
         send(&mut messages, 0);
         assert_eq!(messages.counts().delayed, 2);
-        messages.advance(now, &no_delay, &mut WorkBudget::of(2), rules);
+        messages.advance(
+            now,
+            &no_delay,
+            &SkippedTime::default(),
+            &mut WorkBudget::of(2),
+            rules,
+        );
         assert_eq!(messages.counts().visible, 2);
         send(&mut messages, 0);
         assert_eq!(messages.counts().visible, 3);

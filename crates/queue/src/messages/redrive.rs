@@ -116,7 +116,7 @@ impl State {
             .find_running(source, id)
             .ok_or(CommandError::MoveTaskDoesNotExist)?
             .clone();
-        if self.touch(source, context)?.holds_expired_messages(now) {
+        if self.touch_to_take(source, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
         let parts = if id.is_of_spread_queue() {
@@ -162,9 +162,8 @@ impl State {
         messages: &[(MessageKey, MessageId)],
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let now = self.clock.now();
         let mut count = 0;
-        if self.touch(queue, context)?.holds_expired_messages(now) {
+        if self.touch_to_take(queue, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count });
         }
         for (ordinal, (key, id)) in messages.iter().enumerate() {

@@ -20,13 +20,38 @@ impl State {
         key: &QueueKey,
         context: &mut Context<'_>,
     ) -> Result<&mut Partition, CommandError> {
+        Ok(self.maintain(key, context)?.0)
+    }
+
+    /// Like [`touch`](Self::touch), but `None` if more messages have expired than one batch could drop. Until all are
+    /// dropped, no messages are received or moved, since expired ones could be among them.
+    pub(crate) fn touch_to_take(
+        &mut self,
+        key: &QueueKey,
+        context: &mut Context<'_>,
+    ) -> Result<Option<&mut Partition>, CommandError> {
+        let (partition, holds_expired) = self.maintain(key, context)?;
+        Ok((!holds_expired).then_some(partition))
+    }
+
+    fn maintain(
+        &mut self,
+        key: &QueueKey,
+        context: &mut Context<'_>,
+    ) -> Result<(&mut Partition, bool), CommandError> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
         let partition = self.partitions.find_mut(key)?;
         let messages = &mut partition.messages;
-        messages.advance(now, &partition.attributes, context.budget, rules);
+        let holds_expired = messages.advance(
+            now,
+            &partition.attributes,
+            &self.skipped,
+            context.budget,
+            rules,
+        );
         partition.deduplication.advance(now, context.budget);
         context.report_visible(key, partition.messages.take_became_receivable());
-        Ok(partition)
+        Ok((partition, holds_expired))
     }
 
     pub(crate) fn send(
@@ -88,10 +113,9 @@ impl State {
         let clock = self.clock;
         let now = clock.now();
         let dead_letter_queue = self.dead_letter_queue_of(key);
-        let partition = self.touch(key, context)?;
-        if partition.holds_expired_messages(now) {
+        let Some(partition) = self.touch_to_take(key, context)? else {
             return Ok(Outcome::Received(Vec::new()));
-        }
+        };
         let timeout = visibility_timeout.unwrap_or(partition.attributes.visibility_timeout);
         if let Some(attempt_id) = attempt_id {
             let again = partition
@@ -205,13 +229,6 @@ impl State {
 }
 
 impl Partition {
-    /// Whether more messages have expired than one batch could drop. Until all are dropped, no messages are received
-    /// or moved, since expired ones could be among them.
-    pub(crate) fn holds_expired_messages(&self, now: Millis) -> bool {
-        let retention = self.attributes.message_retention_period;
-        self.messages.expired(now, retention).is_some()
-    }
-
     /// Whether each message has a deduplication id or gets one from its body, if it needs one.
     pub(crate) fn can_name(&self, messages: &[NewMessage]) -> bool {
         let mut ids = messages

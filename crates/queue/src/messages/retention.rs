@@ -5,6 +5,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use super::stored_message::StoredMessage;
 use super::{Messages, Order};
 use crate::ids::MessageKey;
+use crate::state::skipped_time::SkippedTime;
 use crate::time::{Millis, Seconds};
 
 impl Messages {
@@ -22,9 +23,15 @@ impl Messages {
     }
 
     /// The oldest message, if its retention period has ended, so that it must not be received any more.
-    pub(crate) fn expired(&self, now: Millis, retention: Seconds) -> Option<MessageKey> {
+    pub(crate) fn expired(
+        &self,
+        now: Millis,
+        retention: Seconds,
+        skipped: &SkippedTime,
+    ) -> Option<MessageKey> {
         let (sent_at, key) = self.oldest()?;
-        let is_expired = sent_at + retention <= now && !is_injected(Bug::RetentionIgnored);
+        let is_expired =
+            skipped.end_of(sent_at, retention) <= now && !is_injected(Bug::RetentionIgnored);
         is_expired.then_some(key)
     }
 

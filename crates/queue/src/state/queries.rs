@@ -32,7 +32,10 @@ impl State {
         if partition.messages.can_receive() {
             return Readiness::Now;
         }
-        match partition.messages.next_change_at(&partition.attributes) {
+        match partition
+            .messages
+            .next_change_at(&partition.attributes, &self.skipped)
+        {
             None => Readiness::Empty,
             Some(moment) if moment <= self.clock.at(stamp) => Readiness::Now,
             Some(moment) => Readiness::At(self.clock.stamp_of(moment)),
@@ -111,7 +114,9 @@ impl State {
         let partitions = self.partitions.iter();
         let behind = partitions.filter(move |(_, partition)| {
             let attributes = &partition.attributes;
-            partition.messages.is_behind(now, attributes, rules)
+            partition
+                .messages
+                .is_behind(now, attributes, &self.skipped, rules)
         });
         behind.map(|(key, _)| key)
     }

@@ -24,6 +24,7 @@ use crate::spread::{SpreadPart, SpreadQueues};
 use crate::state::State;
 use crate::state::clock::QueueClock;
 use crate::state::sessions::{Sessions, SessionsPart};
+use crate::state::skipped_time::SkippedTime;
 use crate::topics::subscription::Heading;
 use crate::topics::{Topics, TopicsPart};
 
@@ -69,6 +70,8 @@ enum Part {
     PoliciesWithoutPartitions(LegacyPoliciesPart),
     /// After these policies. Since rules 12.
     Spread(SpreadPart),
+    /// After the spread queues. Since rules 15.
+    SkippedTime(SkippedTime),
 }
 
 /// Small parts of the state that are stored together.
@@ -96,6 +99,7 @@ impl SnapshotChunk {
             | Part::LegacyPolicies(_)
             | Part::PoliciesWithoutPartitions(_)
             | Part::Spread(_)
+            | Part::SkippedTime(_)
             | Part::Channels(_) => None,
         });
         let items = self.parts.iter().filter_map(|part| match part {
@@ -122,6 +126,7 @@ impl Part {
             Part::LegacyPolicies(part) | Part::PoliciesWithoutPartitions(part) => part.size_bytes(),
             Part::Channels(part) => part.size_bytes(),
             Part::Spread(part) => part.size_bytes(),
+            Part::SkippedTime(_) => SkippedTime::MAX_BYTES,
         }
     }
 }
@@ -166,6 +171,7 @@ impl State {
     fn into_parts(self) -> impl Iterator<Item = Part> + Send {
         let State {
             clock,
+            skipped,
             catalog,
             partitions,
             move_tasks,
@@ -207,6 +213,7 @@ impl State {
                     .map(Part::PoliciesWithoutPartitions),
             )
             .chain(spread.into_parts().map(Part::Spread))
+            .chain((skipped != SkippedTime::default()).then_some(Part::SkippedTime(skipped)))
             .chain(queues)
     }
 }
@@ -227,6 +234,7 @@ pub struct SnapshotAssembly {
     policies_without_partitions: LegacyPolicies,
     channels: Channels,
     spread: SpreadQueues,
+    skipped: SkippedTime,
     /// A snapshot repeats the heading of a notification for each copy.
     headings: Interner<Heading>,
     /// The queue whose messages are being restored.
@@ -304,6 +312,10 @@ impl SnapshotAssembly {
             Part::PoliciesWithoutPartitions(part) => self.policies_without_partitions.restore(part),
             Part::Channels(part) => self.channels.restore(part),
             Part::Spread(part) => self.spread.restore(part),
+            Part::SkippedTime(skipped) => {
+                self.skipped = skipped;
+                Some(())
+            }
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
                 let partition = Partition::new(&key, entry.id, Arc::clone(&entry.attributes));
@@ -344,6 +356,7 @@ impl SnapshotAssembly {
         let (clock, move_tasks, catalog) = self.metadata.ok_or(last)?;
         Ok(State {
             clock,
+            skipped: self.skipped,
             catalog,
             partitions: self.partitions,
             move_tasks,

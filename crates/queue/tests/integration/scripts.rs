@@ -122,6 +122,11 @@ impl Script {
                 let millis = Seconds(number(step, "seconds").expect("seconds")).as_millis();
                 self.apply(Command::AdvanceClock { millis })
             }
+            "skip-time" => {
+                let millis = Seconds(number(step, "seconds").expect("seconds")).as_millis();
+                self.now.0 += millis;
+                self.apply(Command::SkipTime { millis })
+            }
             "waiting-since" => {
                 let queue = queue(step);
                 format!("{:?}", self.state_of(&queue).waiting_since(&queue))

@@ -14,10 +14,11 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::time::Millis;
+use zonemq_wal::GroupId;
 use zonemq_world::Clock;
 
 use crate::clock::estimate::Estimate;
-use crate::clock::lag_notes::NotedLag;
+use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::wall_clock;
 
 /// How far a leader that this node has not heard may have started behind. More than happens in practice, and less than
@@ -136,6 +137,20 @@ impl QueueTime {
         let wall = millis(self.0.clocks.wall());
         let ahead = i128::from(wall.0) - i128::from(time.0);
         i64::try_from(ahead).ok()
+    }
+
+    /// By how much the queue time is behind the wall clock of this machine, if an operator should know of that.
+    pub fn large_lag(&self) -> Option<Duration> {
+        let lag = Duration::from_millis(self.wall_clock_ahead_millis()?.try_into().ok()?);
+        (lag > wall_clock::MAX_CLOCK_OFFSET).then_some(lag)
+    }
+
+    /// Stores the current lag of this group for the next start.
+    pub(crate) fn note_lag(&self, notes: &LagNotes, group: GroupId) {
+        if let Some(millis) = self.wall_clock_ahead_millis() {
+            let term = self.term();
+            notes.note(group, NotedLag { term, millis });
+        }
     }
 
     /// Logs when the wall clock of this machine is wrong, and when it is right again.

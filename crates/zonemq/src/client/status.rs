@@ -1,5 +1,6 @@
 //! The status of all nodes, which are asked in parallel, and advice that follows from it.
 
+mod clocks;
 mod disks;
 pub(crate) mod faults;
 mod memory;
@@ -88,6 +89,8 @@ pub(crate) struct NodeStatus {
     /// Only for a leader: whether it rejects sends for lack of space.
     pub(crate) refuses_sends: Option<bool>,
     pub(crate) memory: Option<MemoryUse>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) queue_time_lag_seconds: Option<u64>,
 }
 
 /// Asks all nodes of a local cluster.
@@ -351,6 +354,7 @@ impl NodeStatus {
             rules: status.rules,
             disk: status.disk,
             memory: status.memory,
+            queue_time_lag_seconds: status.queue_time_lag_seconds,
             ..process
         }
     }

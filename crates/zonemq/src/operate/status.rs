@@ -125,6 +125,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     }
     remarks.extend(status.disk_advice());
     remarks.extend(status.memory_advice());
+    remarks.extend(status.clock_advice());
     remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
         let none = || {
