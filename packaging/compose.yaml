@@ -10,6 +10,8 @@ x-node: &node
 x-settings: &settings
   # The network of these containers is private, so the nodes need no key. For several machines, see docs/operate.md.
   ZONEMQ_CLUSTER_KEY: none
+  # Without this, each node would plan with all memory of the machine. It is enough for five million waiting messages.
+  ZONEMQ_MEMORY_BUDGET: 2GiB
   ZONEMQ_MEMBERS: 1=a@zonemq-1:9324/zonemq-1:9424,2=b@zonemq-2:9324/zonemq-2:9424,3=c@zonemq-3:9324/zonemq-3:9424
 
 services:

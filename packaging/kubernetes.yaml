@@ -82,6 +82,8 @@ spec:
             # This can stay if node 1 loses its volume: it creates a cluster only if all nodes answer that they are empty.
             - { name: ZONEMQ_BOOTSTRAP_ON, value: "1" }
             - { name: ZONEMQ_CLUSTER_KEY, value: /key/cluster.key }
+            # Enough for five million waiting messages. Unlike a limit, it throttles sends and kills no node.
+            - { name: ZONEMQ_MEMORY_BUDGET, value: 2GiB }
             # Time for the service to stop sending requests to a pod that terminates.
             - { name: ZONEMQ_SHUTDOWN_DELAY, value: 5s }
           ports:

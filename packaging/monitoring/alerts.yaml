@@ -91,7 +91,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "The cluster {{ $labels.job }} refuses sends to its largest queues, for lack of memory"
-          action: "`zonemq status` names these queues. Consume or purge them, or give the nodes more memory."
+          action: "`zonemq status` names these queues. Consume or purge them, or restart the nodes with a larger memory budget."
 
       - alert: ZonemqMemoryFillsUp
         expr: zonemq_memory_used_bytes / zonemq_memory_capacity_bytes >= 0.65
@@ -100,7 +100,7 @@ groups:
           summary: >-
             Messages take {{ $value | humanizePercentage }} of the memory that {{ $labels.instance }} has for them. Largest queues:
             {{- range printf "topk(5, sum by (queue) (zonemq_messages{instance=%q}))" $labels.instance | query }} {{ .Labels.queue }}{{ end }}
-          action: "From 80%, sends to the largest queues are refused. Consume or purge them, or give the nodes more memory."
+          action: "From 80%, sends to the largest queues are refused. Consume or purge them, or restart the nodes with a larger memory budget."
 
       - alert: ZonemqSendsAreThrottled
         expr: sum by (job) (rate(zonemq_requests_total{outcome=~"RequestThrottled|Throttling"}[5m])) > 0

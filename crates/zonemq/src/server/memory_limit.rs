@@ -38,20 +38,31 @@ fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         let (root, files) = match controllers {
             "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
-            _ if controllers.split(',').any(|it| it == "memory") => {
-                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"][..])
-            }
+            _ if controllers.split(',').any(|it| it == "memory") => (
+                "/sys/fs/cgroup/memory",
+                &["memory.limit_in_bytes", "memory.stat"][..],
+            ),
             _ => continue,
         };
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
             let texts = files
                 .iter()
                 .filter_map(|file| read(&Path::new(root).join(group).join(file)));
-            // Without a limit, the text is `max`.
-            limits.extend(texts.filter_map(|it| it.trim().parse::<u64>().ok()));
+            limits.extend(texts.filter_map(|it| limit_in(&it)));
         }
     }
     limits.into_iter().min()
+}
+
+/// A file has a single number, or `max`. Only `memory.stat` has the limit of parents that a container cannot see.
+fn limit_in(file: &str) -> Option<u64> {
+    let mut lines = file.lines();
+    lines.find_map(|it| {
+        it.trim_start_matches("hierarchical_memory_limit")
+            .trim()
+            .parse()
+            .ok()
+    })
 }
 
 fn of_machine(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
@@ -99,6 +110,14 @@ mod tests {
             Some(200)
         );
         assert_eq!(limit("0::/\n", &[("memory.max", "max")]), None);
+        let task = [
+            ("memory/memory.limit_in_bytes", "900"),
+            (
+                "memory/memory.stat",
+                "cache 1\nhierarchical_memory_limit 600",
+            ),
+        ];
+        assert_eq!(limit("4:memory:/ecs/task/1f\n", &task), Some(600));
         let first_version = [("memory/memory.limit_in_bytes", "700")];
         assert_eq!(
             limit("5:cpu:/x\n4:memory:/docker/1f\n0::/\n", &first_version),
