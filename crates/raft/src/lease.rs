@@ -145,6 +145,11 @@ impl RemoteClock {
         }
     }
 
+    /// Whether it needs a new reading, because the bound has fallen behind by a noticeable part of a lease.
+    pub(crate) fn is_stale(self) -> bool {
+        self.read_at.elapsed() > Duration::from_mins(1)
+    }
+
     /// What it shows now at least, if it is at most 0.1 % slower than the clock of this process.
     pub fn millis(self) -> u64 {
         let since = crate::timing::millis(self.read_at.elapsed());

@@ -122,6 +122,18 @@ impl Reachability {
         }
     }
 
+    /// The peer answers a grant with a reading of its clock. This one is valid for no time, and the next call replaces it.
+    fn refresh_clock(&self, outgoing: &mut WriteBuffer) {
+        let is_stale = self
+            .granting
+            .lock()
+            .as_ref()
+            .is_some_and(|it| it.clock.is_stale());
+        if is_stale {
+            self.write_grant((0, 0), outgoing);
+        }
+    }
+
     /// Whether the peer has responded within this time, even if its replies are slow.
     pub(crate) fn answers_within(&self, limit: Duration) -> bool {
         self.is_met.load(Ordering::Relaxed) && self.unanswered.silence() < limit
@@ -323,6 +335,9 @@ impl<N: Network> Connector<N> {
                     let silence = unanswered.silence();
                     if silence > SILENCE_LIMIT {
                         return Err(io::ErrorKind::TimedOut.into());
+                    }
+                    if self.dialer.is_for_requests {
+                        self.reach.refresh_clock(&mut outgoing);
                     }
                     // Cancelled RPCs get no reply, so only a ping shows whether the peer is alive.
                     if silence.is_zero() && self.pending.locked().is_empty() {
