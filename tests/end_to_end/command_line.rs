@@ -9,6 +9,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use zonemq_tests::binary::{self, assert_usage_error, errors, words};
 use zonemq_tests::cluster::{Status, TestCluster};
+use zonemq_tests::wait::until;
 
 use super::bench::keys;
 
@@ -204,11 +205,12 @@ async fn nodes_stop_when_zonemq_up_is_killed_or_zonemq_down_is_run() {
     let up_pid = std::fs::read_to_string(cluster.data().join("up.pid")).expect("the pid of up");
     let up_pid = Pid::from_raw(up_pid.trim().parse().expect("a number"));
     kill(up_pid, Signal::SIGKILL).expect("it runs");
-    cluster
-        .wait_until("no node lives", |status| {
-            status.nodes.iter().all(|node| !node.alive)
-        })
-        .await;
+    // The nodes are still stopping when the next `up` begins. It would fail if one of them stayed.
+    until("up has ended", async || {
+        let stat = std::fs::read_to_string(format!("/proc/{up_pid}/stat"));
+        !stat.is_ok_and(|it| !it.contains(") Z "))
+    })
+    .await;
 
     let up = cluster.zonemq(&["up", "--detach"]);
     assert!(up.status.success(), "{up:?}");

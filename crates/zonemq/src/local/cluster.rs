@@ -63,6 +63,9 @@ pub(crate) struct Cluster {
     /// Whether its data is deleted when it stops.
     #[serde(default)]
     pub(crate) temporary: bool,
+    /// Whether its nodes stop by themselves when `zonemq up` ends.
+    #[serde(default)]
+    pub(crate) follows_up: bool,
     /// The regional address. Temporary clusters have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) regional: Option<SocketAddr>,
@@ -168,6 +171,7 @@ impl Cluster {
         Ok(Cluster {
             name: format!("{:016x}", RealWorld::new().random().next_u64()),
             formed: false,
+            follows_up: false,
             service: service.clone(),
             audience: Audience::default(),
             temporary: false,

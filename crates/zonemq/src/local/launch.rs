@@ -21,7 +21,7 @@ use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode};
 use crate::options::{Switch, Tls, word};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.
-const STOP_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Containers see their clients at an address of such a network.
 pub(crate) const PRIVATE_NETWORKS: &str = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7";
 /// Polling interval for the end of a process.

@@ -295,10 +295,16 @@ async fn prepare_cluster(
     folder: &DataFolder,
 ) -> Result<Cluster, Failure> {
     let existing = folder.load()?;
-    if let Some(cluster) = &existing
-        && !folder.living(&cluster.nodes)?.is_empty()
-    {
-        return Err(already_running(folder));
+    if let Some(cluster) = &existing {
+        // This process has the lock, so the nodes of an earlier `up` in the foreground are stopping.
+        let timeout = if cluster.follows_up {
+            launch::STOP_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        if !launch::wait_until_gone(folder, &cluster.nodes, timeout).await? {
+            return Err(already_running(folder));
+        }
     }
     // It is left if all nodes were killed.
     router::stop(folder).await?;
@@ -337,6 +343,7 @@ async fn prepare_cluster(
         service,
         audience,
         temporary: args.temporary,
+        follows_up: !args.detach,
         kms_keys: kms_keys.context("the file of --kms-keys has no valid path")?,
         other_services: args.other_services.clone(),
         ..cluster
