@@ -183,6 +183,9 @@ pub(crate) struct Layout {
     pub(crate) sync_end_mark: bool,
     /// See [`NodeConfig::takes_detours`].
     pub(crate) takes_detours: bool,
+    pub(crate) request_timeout: Duration,
+    /// The limit of each node. By default it is so low that clients reach it.
+    pub(crate) open_files: Option<usize>,
 }
 
 impl From<Store> for Layout {
@@ -195,6 +198,8 @@ impl From<Store> for Layout {
             leaves_slow_zones: false,
             sync_end_mark: false,
             takes_detours: false,
+            request_timeout: REQUEST_TIMEOUT,
+            open_files: None,
         }
     }
 }
@@ -215,6 +220,8 @@ pub(crate) fn node_config(
         leaves_slow_zones,
         sync_end_mark,
         takes_detours,
+        request_timeout,
+        open_files,
     }: Layout,
     credentials: Option<&Credentials>,
 ) -> NodeConfig {
@@ -233,7 +240,7 @@ pub(crate) fn node_config(
             Marking::Background
         },
         // With queue groups, each node has connections to all others.
-        open_files: if queue_groups > 0 { 512 } else { 128 },
+        open_files: open_files.unwrap_or(if queue_groups > 0 { 512 } else { 128 }),
         memory_budget: memory_budget(store, host),
         scrub_pause: Duration::from_millis(store.scrub_pause_millis),
         progress: Progress::default(),
@@ -257,6 +264,7 @@ pub(crate) fn node_config(
             Some(_) => Authentication::On,
             None => Authentication::Off,
         },
+        routers_need_key: true,
         cluster_keys: vec![signatures::cluster_key()],
         body_encryption: BodyEncryption::On,
         kms_keys: None,
@@ -269,7 +277,7 @@ pub(crate) fn node_config(
         spreading: None,
         leaves_slow_zones,
         takes_detours,
-        request_timeout: REQUEST_TIMEOUT,
+        request_timeout,
         account: "000000000000".to_owned(),
         region: "us-east-1".to_owned(),
         cooldown,

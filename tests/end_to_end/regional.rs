@@ -9,7 +9,8 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::console_events::ClusterViews;
 use zonemq_tests::queue::Queue;
 use zonemq_tests::raw_http::{Api, JSON, answer};
-use zonemq_tests::wait::until_seen;
+use zonemq_tests::single_node::SingleNode;
+use zonemq_tests::wait::{until, until_seen};
 
 /// Waits until a field of the queue `orders` has this value.
 async fn until_orders_have(cluster: &TestCluster, field: &str, value: u64) {
@@ -145,4 +146,19 @@ async fn regional_port_is_kept_across_restarts_and_replaced_if_it_is_taken() {
         TcpStream::connect(second).is_err(),
         "the router has stopped"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_node_without_a_given_key_treats_a_router_without_one_like_any_proxy() {
+    let node = SingleNode::start(&["--cluster-key", "none"], &[]);
+    until("it listens", async || TcpStream::connect(node.api).is_ok()).await;
+    for (path, status) in [("/admin/router", 200), ("/admin/overview", 403)] {
+        let request = Api::at(node.api).request(reqwest::Method::GET, path);
+        let request = request.header("x-forwarded-zonemq-caller", "127.0.0.1:1 plain 1 unsigned");
+        assert_eq!(
+            request.send().await.expect("an answer").status(),
+            status,
+            "{path}"
+        );
+    }
 }

@@ -200,6 +200,9 @@ pub struct NodeConfig {
     pub authentication: Authentication,
     /// The cluster keys, newest first. The root access keys are derived from them, and they encrypt shared secrets.
     pub cluster_keys: Vec<ClusterKey>,
+    /// Whether routers must sign with one of them. A node that has only created a key for itself treats a router without a
+    /// key like any proxy.
+    pub routers_need_key: bool,
     /// Whether bodies of messages are encrypted.
     pub body_encryption: BodyEncryption,
     /// Master keys that queues refer to by KmsMasterKeyId. If absent, keys of all names are derived from the

@@ -73,7 +73,14 @@ impl Endpoints {
         mut request: Request<Incoming>,
         guard: CloseGuard,
     ) -> ApiResponse {
-        let caller = match regional::caller::restore(&mut request, peer, &self.router_keys) {
+        let is_plain_proxy =
+            !self.node.config.routers_need_key && regional::caller::is_unsigned(&request);
+        let keys = if is_plain_proxy {
+            &[][..]
+        } else {
+            &self.router_keys
+        };
+        let caller = match regional::caller::restore(&mut request, peer, keys) {
             Ok(caller) => caller,
             Err(error) => return forbidden(&error),
         };

@@ -24,6 +24,8 @@ use super::leases::RouterGrant;
 use crate::routing::resumable::Resumable;
 
 const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
+/// In place of the signature, from a router without a key.
+const UNSIGNED: &str = "unsigned";
 
 /// What a node would see of a caller if there were no router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +84,7 @@ impl Caller {
             // Writing to a string cannot fail.
             let _ = write!(claim, " {number}");
         }
-        let signature = key.map_or_else(|| "unsigned".to_owned(), |key| key.sign(&claim));
+        let signature = key.map_or_else(|| UNSIGNED.to_owned(), |key| key.sign(&claim));
         // Addresses and digits are valid in a header. No node would accept the other value.
         let value = HeaderValue::try_from(format!("{claim} {signature}"));
         let value = value.unwrap_or(HeaderValue::from_static("invalid"));
@@ -131,6 +133,12 @@ impl Caller {
             receive,
         })
     }
+}
+
+/// Whether a request says that it comes from a router without a key.
+pub(crate) fn is_unsigned<B>(request: &Request<B>) -> bool {
+    let header = request.headers().get(HEADER);
+    header.is_some_and(|it| it.as_bytes().ends_with(UNSIGNED.as_bytes()))
 }
 
 /// Makes a request of a router look as it did before the router, and returns its caller's address. The header is

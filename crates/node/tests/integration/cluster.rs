@@ -250,6 +250,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         account: ACCOUNT.to_owned(),
         region: REGION.to_owned(),
         authentication: Authentication::AsBootstrapped { asks: true },
+        routers_need_key: true,
         cluster_keys: vec![cluster_key()],
         body_encryption: BodyEncryption::On,
         other_services: None,

@@ -236,6 +236,7 @@ fn config(
         },
         kms_keys: keys.kms,
         link_keys: keys.links,
+        routers_need_key: !keys.cluster.is_empty(),
         cluster_keys: keys.cluster.into_iter().chain(keys.own).collect(),
         metrics_from: args.metrics_from.clone(),
         metrics_all_queues: args.metrics_all_queues,
