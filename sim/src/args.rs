@@ -264,6 +264,8 @@ pub(crate) enum GroupCheck {
     SlowTransfer,
     /// Between distant zones, a send and a delivery take one round trip
     RoundTrips,
+    /// On slow disks and between distant zones, a burst that can commit in time is not throttled
+    Bursts,
     /// Leadership leaves a slow zone once, and stays where it is if all links are alike
     SlowZone,
     /// A follower serves its clients over a slow, narrow or cut link, and what it has given up stays so

@@ -203,6 +203,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::LostEndUnnoticed => "disk-damaged",
         Bug::MemoryNotLimited => "memory-fills",
         Bug::OverloadNotRefused => "overload",
+        Bug::WindowTakenForCapacity => "groups bursts",
         Bug::RefusedAfterAnAttempt => "overload-in-groups",
         Bug::LateRequestExecuted => "groups bad-link",
         Bug::LeaseIgnored | Bug::ResumedUnderANewId | Bug::ResumedOvertakesAttempt => {

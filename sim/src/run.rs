@@ -97,12 +97,12 @@ pub(crate) fn run(
     let application = load.drawn.then(application);
     let with_cooldowns = application.as_ref().filter(|it| it.has_cooldowns);
     let layout = Layout {
-        store,
         queue_groups,
         cooldown: with_cooldowns.map_or(Cooldown::Off, |_| Cooldown::Minute),
         leaves_slow_zones: size.leaves_slow_zones,
         sync_end_mark: size.sync_end_mark,
         takes_detours: size.takes_detours,
+        ..store.into()
     };
     let mut cluster = Cluster::start(sim, seed, size, layout, size.zones.into(), builds, recorder);
     if let Some(failing) = &case.failing_sync {

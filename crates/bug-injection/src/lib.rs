@@ -63,6 +63,8 @@ bugs! {
     MemoryNotLimited = "memory-not-limited",
     /// Sends wait for the log however long that takes: they time out, and some are stored anyway.
     OverloadNotRefused = "overload-not-refused",
+    /// The rate of commits is measured while few may be in flight, so a burst that would commit in time is refused.
+    WindowTakenForCapacity = "window-taken-for-capacity",
     /// A send is reported as refused although an earlier attempt, at another leader, may have stored it.
     RefusedAfterAnAttempt = "refused-after-an-attempt",
     /// A request that got 503 is executed when a cut ends: it has no lease, and its connection is not reset.

@@ -4,6 +4,7 @@
 mod abandoned_home;
 mod access_keys;
 mod bad_link;
+mod bursts;
 mod dead_letter_poll;
 mod deposed_leader;
 mod interrupted_copy;
@@ -80,6 +81,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::WaitingReceivers => waiting_receivers::check(args.seed)?,
         GroupCheck::DeadLetterPoll => dead_letter_poll::check(args.seed)?,
         GroupCheck::RoundTrips => round_trips::check(args.seed)?,
+        GroupCheck::Bursts => bursts::check(args.seed)?,
         GroupCheck::BadLink => bad_link::check(args.seed)?,
         GroupCheck::ResumedReceives => regional::check_resumed_receives(args.seed)?,
         GroupCheck::ResumedInPartitions => regional::check_resumed_in_partitions(args.seed)?,

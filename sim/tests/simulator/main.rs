@@ -143,6 +143,7 @@ fn scripted_checks_of_groups_pass() {
         "spread-queues",
         "abandoned-home",
         "round-trips",
+        "bursts",
         "slow-transfer",
         "slow-zone",
         "bad-link",
@@ -227,11 +228,12 @@ fn injected_bugs_are_detected() {
             "older-disk-unnoticed",
             "lost-end-unnoticed",
             "overload-not-refused",
+            "window-taken-for-capacity",
             "channel-repeats",
             "channel-skips",
         ],
     );
-    assert!(text.contains("8 of 8 bugs caught"), "{text}");
+    assert!(text.contains("9 of 9 bugs caught"), "{text}");
     assert!(!text.contains("control run failed"), "{text}");
 }
 

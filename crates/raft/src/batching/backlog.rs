@@ -13,7 +13,7 @@ use zonemq_queue::command::{Command, CommandError};
 use zonemq_queue::ids::{GroupId, QueueKey, TopicKey};
 
 use super::batch::WaitingRequest;
-use super::capacity::Throughput;
+use super::capacity::{Throughput, WINDOW_TTL, Window};
 use super::size::Size;
 
 /// Tenths of the request timeout within which a send must be expected to commit, if others of its flow wait before it.
@@ -69,6 +69,8 @@ pub(crate) struct Backlog {
     throughput: Throughput,
     commit_time: Duration,
     reviewed: Instant,
+    /// When the last request has left.
+    served: Instant,
     request_timeout: Duration,
     max_work: usize,
 }
@@ -85,6 +87,7 @@ impl Backlog {
             throughput: Throughput::default(),
             commit_time: Duration::ZERO,
             reviewed: Instant::now(),
+            served: Instant::now(),
             request_timeout,
             max_work,
         }
@@ -101,7 +104,8 @@ impl Backlog {
     /// Adds a request, or refuses it. The retry of a request that `was_executed` must get its reply.
     pub(crate) fn push(&mut self, request: WaitingRequest, was_executed: bool) {
         let now = Instant::now();
-        if self.is_empty() && now - self.reviewed > self.request_timeout / 2 {
+        // By then, the window has shrunk, and would limit the rate again.
+        if self.is_empty() && now - self.served > WINDOW_TTL / 2 {
             self.throughput = Throughput::default();
         }
         // Without commits, nothing else removes the requests whose callers have gone.
@@ -136,10 +140,23 @@ impl Backlog {
         let ((finish, _), queued) = self.queued.pop_first()?;
         self.virtual_time = self.virtual_time.max(finish);
         self.size -= queued.request.size;
+        self.served = Instant::now();
         if self.flows.get(&queued.flow) == Some(&finish) {
             self.flows.remove(&queued.flow);
         }
         Some(queued.request)
+    }
+
+    /// Whether requests wait, and there is no rate yet by which to refuse them.
+    pub(crate) fn lacks_rate(&self) -> bool {
+        !self.is_empty() && !self.throughput.is_known() && !is_injected(Bug::WindowTakenForCapacity)
+    }
+
+    /// Discards a rate that the window has limited. To be called before [`entry_ended`](Self::entry_ended).
+    pub(crate) fn follow(&mut self, window: &Window) {
+        if !is_injected(Bug::WindowTakenForCapacity) {
+            self.throughput.follow(window);
+        }
     }
 
     /// An entry has committed this work, or has failed. Commits take `commit_time` on average.

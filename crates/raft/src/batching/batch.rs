@@ -228,7 +228,7 @@ pub(crate) struct InFlight {
     size: Size,
     /// The moving average of the time that entries are in flight.
     pub(super) commit_time: Duration,
-    window: Window,
+    pub(super) window: Window,
 }
 
 /// The work of an entry that is done, if it was committed.
@@ -250,15 +250,29 @@ impl InFlight {
         self.window.expire(Instant::now(), self.entries.is_empty());
     }
 
+    /// Whether the window is filled by one entry at a time. An entry behind another waits for two syncs, so its time would say
+    /// little about the capacity.
+    fn is_in_lockstep(&self) -> bool {
+        self.window.is_probing && self.window.work() < *FULL_BYTES.end()
+    }
+
     /// Whether the next entry takes no further request if it has this size.
     pub(crate) fn is_full(&self, next: Size) -> bool {
-        next.bytes
-            >= self
-                .size
+        let bytes = if self.window.is_probing {
+            *FULL_BYTES.end()
+        } else {
+            self.size
                 .bytes
                 .clamp(*FULL_BYTES.start(), *FULL_BYTES.end())
+        };
+        let entries = if self.is_in_lockstep() {
+            1
+        } else {
+            ENTRIES_IN_FLIGHT
+        };
+        next.bytes >= bytes
             || next.copies >= FULL_COPIES
-            || next.work() >= self.window.work() / ENTRIES_IN_FLIGHT
+            || next.work() >= self.window.work() / entries
             || next.requests >= limit(Limit::RequestsInAnEntry, MAX_REQUESTS)
     }
 
@@ -274,6 +288,7 @@ impl InFlight {
             && self.size.bytes < PIPELINE_BYTES
             && (entries < PIPELINE_ENTRIES || requests * PIPELINE_ENTRIES >= self.size.requests);
         requests > 0
+            && (entries == 0 || !self.is_in_lockstep())
             && self.size.work() < self.window.work()
             && (is_worth_an_entry || fits_pipeline)
     }
@@ -309,6 +324,9 @@ impl InFlight {
                 if entry.is_committed {
                     self.window
                         .committed(entry.at, took, among.work(), among.requests == 1);
+                    if among == entry.size {
+                        self.window.committed_alone(took, among.work());
+                    }
                 }
                 Some(Completed(entry.is_committed.then(|| entry.size.work())))
             }

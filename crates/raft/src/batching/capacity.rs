@@ -15,7 +15,7 @@ const MAX_GROWTH: usize = 8;
 /// seems to have committed all their work in its own time.
 const RECENT_COMMITS: usize = 8;
 /// A window that no commit has confirmed for so long may be too large for the disks by now.
-const WINDOW_TTL: Duration = Duration::from_secs(2);
+pub(super) const WINDOW_TTL: Duration = Duration::from_secs(2);
 /// The throughput is the mean of so many periods. A stall falls into a single one, so one period is no measurement.
 const PERIODS: std::ops::RangeInclusive<usize> = 2..=4;
 
@@ -37,6 +37,13 @@ pub(crate) struct Window {
     request_timeout: Duration,
     /// The times of the latest commits.
     recent: [Duration; RECENT_COMMITS],
+    /// The work and the time of the last entry that had no other ahead of it.
+    last_alone: Option<(usize, Duration)>,
+    /// How much of it was in use when the last committed entry was proposed. 0 if that commit was late, so that the
+    /// window was not the limit.
+    used: usize,
+    /// Whether requests wait, and the capacity is not known yet.
+    pub(crate) is_probing: bool,
 }
 
 impl Window {
@@ -48,6 +55,9 @@ impl Window {
             base_time: Duration::ZERO,
             request_timeout,
             recent: [Duration::ZERO; RECENT_COMMITS],
+            last_alone: None,
+            used: 0,
+            is_probing: false,
         }
     }
 
@@ -58,13 +68,23 @@ impl Window {
     /// An entry has taken this long. `work` was in flight when it was proposed, including its own, and `is_single` if
     /// that was a single request.
     pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
-        if is_single || work <= MIN_WINDOW || took < self.base_time {
+        // An entry that fills the smallest window exceeds it by a part of a request.
+        let small = MIN_WINDOW * if self.is_probing { 2 } else { 1 };
+        if is_single || work <= small || took < self.base_time {
             self.base_time = took;
+        }
+        if self.is_probing {
+            self.expire(now, false);
         }
         self.progressed = now;
         self.recent.rotate_right(1);
         self.recent[0] = took;
         let target = self.target();
+        self.used = if took > target {
+            0
+        } else {
+            work.min(self.work)
+        };
         let fits = |took| {
             scaled(work, took, target)
                 .min(work * MAX_GROWTH)
@@ -73,16 +93,40 @@ impl Window {
         let certain = fits(self.recent.into_iter().fold(took, Duration::max));
         if certain >= self.work {
             (self.work, self.confirmed) = (certain, now);
-        } else if took > target || now - self.confirmed > WINDOW_TTL / 2 {
+        } else if took > target || (!self.is_probing && now - self.confirmed > WINDOW_TTL / 2) {
             (self.work, self.confirmed) = (fits(took).min(self.work), now);
         }
     }
 
+    /// The entry that has just committed had no other ahead of it. Two such entries of different sizes show which part of
+    /// their time is latency, and more work does not add to that part.
+    pub(crate) fn committed_alone(&mut self, took: Duration, work: usize) {
+        let smaller = self
+            .last_alone
+            .replace((work, took))
+            .filter(|it| 3 * it.0 <= 2 * work);
+        if self.is_probing
+            && let Some(left) = self.target().checked_sub(took)
+        {
+            let (less, sooner) = smaller.unwrap_or_default();
+            // If the smaller one was slower, other groups use the disks, and the times are uncertain by that much.
+            let more =
+                scaled(work - less, took.abs_diff(sooner), left).max(scaled(work, took, left));
+            self.work = self
+                .work
+                .max(work.saturating_add(more).min(work * MAX_GROWTH));
+            self.confirmed = self.progressed;
+        }
+    }
+
     /// How long commits should take at most. The base time includes the load of other groups on the same disks, and a
-    /// request can need several commits. So more than an eighth of the timeout is allowed only if no commit is quicker.
+    /// request can need several commits. So more than an eighth of the timeout is allowed only if all commits are slow.
+    /// An entry that has to wait for a running sync takes twice as long as the quickest.
     fn target(&self) -> Duration {
-        let quickest = self.recent.into_iter().fold(self.base_time, Duration::min);
-        let longest = (quickest * 4 / 3).clamp(self.request_timeout / 8, self.request_timeout / 4);
+        // The recent commits of a probing window may be from before the disks became slow.
+        let recent = self.recent.into_iter().filter(|_| !self.is_probing);
+        let quickest = recent.fold(self.base_time, Duration::min);
+        let longest = (quickest * 5 / 2).clamp(self.request_timeout / 8, self.request_timeout / 4);
         (self.base_time * SLOWDOWN.0 + SLOWDOWN.1).min(longest)
     }
 
@@ -92,7 +136,7 @@ impl Window {
             self.progressed = now;
         }
         if now - self.progressed > self.target() || (is_idle && now - self.confirmed > WINDOW_TTL) {
-            self.work = MIN_WINDOW;
+            (self.work, self.last_alone) = (MIN_WINDOW, None);
         }
     }
 }
@@ -107,9 +151,30 @@ pub(crate) struct Throughput {
     periods: VecDeque<(usize, Duration)>,
     /// The end of the last one.
     measured: Option<Instant>,
+    /// The work in flight with which the measurement has begun.
+    in_flight: usize,
 }
 
 impl Throughput {
+    /// Begins an unfinished measurement again if the work in flight has grown by half: the rate so far was that of the
+    /// window, and not the capacity.
+    pub(crate) fn follow(&mut self, window: &Window) {
+        if self.is_known() {
+            return;
+        }
+        if window.used > self.in_flight + self.in_flight / 2 {
+            *self = Throughput {
+                in_flight: window.used,
+                ..Throughput::default()
+            };
+        }
+        self.in_flight = self.in_flight.min(window.work);
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        PERIODS.contains(&self.periods.len())
+    }
+
     /// Counts a commit. Returns whether it has ended a period, which is at least this long.
     pub(crate) fn committed(&mut self, now: Instant, work: usize, period: Duration) -> bool {
         let Some((since, done)) = &mut self.current else {
@@ -131,10 +196,8 @@ impl Throughput {
     /// No request waits. A measurement stays valid for this long, since refused clients come back.
     pub(crate) fn interrupt(&mut self, valid_for: Duration) {
         self.current = None;
-        if !PERIODS.contains(&self.periods.len())
-            || self.measured.is_none_or(|at| at.elapsed() > valid_for)
-        {
-            self.periods.clear();
+        if !self.is_known() || self.measured.is_none_or(|at| at.elapsed() > valid_for) {
+            *self = Throughput::default();
         }
     }
 
@@ -145,7 +208,7 @@ impl Throughput {
             .periods
             .iter()
             .map(|(work, took)| scaled(*work, *took, time) / count);
-        PERIODS.contains(&count).then(|| each.sum())
+        self.is_known().then(|| each.sum())
     }
 }
 
@@ -200,5 +263,20 @@ mod tests {
         };
         assert!(!is_small(2_000, true) && is_small(2_001, true));
         assert!(!is_small(250, false) && is_small(251, false));
+    }
+
+    #[test]
+    fn probing_window_opens_if_a_larger_entry_takes_no_longer() {
+        let after = |second_millis| {
+            let mut window = Window::new(Duration::from_secs(10));
+            window.is_probing = true;
+            for (millis, work) in [(500, 250_000), (second_millis, 500_000)] {
+                let took = Duration::from_millis(millis);
+                window.committed(window.progressed, took, work, work == 250_000);
+                window.committed_alone(took, work);
+            }
+            window.work()
+        };
+        assert_eq!((after(510), after(1_000)), (4_000_000, 625_000));
     }
 }

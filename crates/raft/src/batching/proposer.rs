@@ -93,6 +93,7 @@ impl Pipeline {
                 // Completed entries first: then all waiting requests go into one entry.
                 biased;
                 Some(Completed(work)) = self.in_flight.completed() => {
+                    self.backlog.follow(&self.in_flight.window);
                     self.backlog.entry_ended(work, self.in_flight.commit_time);
                 }
                 Some(proposal) = self.requests.recv() => {
@@ -102,6 +103,7 @@ impl Pipeline {
                 }
                 else => break,
             }
+            self.in_flight.window.is_probing = self.backlog.lacks_rate();
             while self
                 .in_flight
                 .has_room_for(self.waiting(), distance.round_trip())
