@@ -228,3 +228,30 @@ fn aws_that_calls_the_next_one_in_path_does_not_find_a_wrapper_again() {
         "{output:?}"
     );
 }
+
+#[test]
+fn awslocal_is_redirected_only_for_sqs_and_sns() {
+    let (temporary, tools) = (folder(), folder());
+    let awslocal = tools.path().join("awslocal");
+    std::fs::write(
+        &awslocal,
+        "#!/bin/sh\necho \"$*\" | sed \"s|$AWS_ENDPOINT_URL_SQS|HERE|\"\n",
+    )
+    .expect("written");
+    std::fs::set_permissions(&awslocal, std::fs::Permissions::from_mode(0o755))
+        .expect("it is ours");
+    let path = format!(
+        "{}:{}",
+        tools.path().display(),
+        std::env::var("PATH").expect("it is set")
+    );
+    let calls = "for it in sqs sns sts s3; do awslocal $it; done";
+    let output = with(temporary.path(), &["--", "sh", "-c", calls])
+        .env("PATH", path)
+        .output()
+        .expect("it runs");
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        "--endpoint-url HERE sqs\n--endpoint-url HERE sns\nsts\ns3\n"
+    );
+}

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# `aws` inside of `zonemq with`: calls that name no endpoint go to the temporary cluster, if it serves them.
+# `aws` and `awslocal` inside of `zonemq with`: calls that name no endpoint go to the temporary cluster, if it serves them.
 service='' is_value=''
 for word; do
     case $word in
@@ -10,10 +10,11 @@ for word; do
     *) if [ -n "$is_value" ]; then is_value=''; else service=${service:-$word}; fi ;;
     esac
 done
-case $service in
-sqs) url=$AWS_ENDPOINT_URL_SQS ;;
-sns) url=$AWS_ENDPOINT_URL_SNS ;;
-sts) url=$AWS_ENDPOINT_URL_STS ;;
+case ${0##*/}:$service in
+*:sqs) url=$AWS_ENDPOINT_URL_SQS ;;
+*:sns) url=$AWS_ENDPOINT_URL_SNS ;;
+awslocal:*) url='' ;;
+*:sts) url=$AWS_ENDPOINT_URL_STS ;;
 *) url=$AWS_ENDPOINT_URL ;;
 esac
 [ -z "$url" ] || [ "$url" != "$AWS_ENDPOINT_URL_SQS" ] || exec PROGRAM --endpoint-url "$url" "$@"

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use tokio::process::Command;
@@ -76,7 +76,7 @@ impl SdkEnvironment {
     }
 
     /// Adds the user's certificate authorities to that of the cluster.
-    fn keep_authorities(&mut self, folder: &std::path::Path) -> std::io::Result<()> {
+    fn keep_authorities(&mut self, folder: &Path) -> std::io::Result<()> {
         for name in CA_VARIABLES {
             let users = std::env::var_os(name).and_then(|file| fs::read(file).ok());
             if let Some((ours, users)) = self.0.get(name).zip(users) {
@@ -88,20 +88,19 @@ impl SdkEnvironment {
         Ok(())
     }
 
-    /// Version 1 of the AWS CLI does not read the endpoints from the environment, and would call AWS.
-    fn wrap_aws_cli(&mut self, folder: &std::path::Path) -> std::io::Result<()> {
-        let Some(program) = in_path("aws") else {
-            return Ok(());
-        };
-        let (wrapper, program) = (folder.join("aws"), shell_word(&program.to_string_lossy()));
-        write_wrapper(
-            &wrapper,
-            &include_str!("aws_wrapper.sh").replace("PROGRAM", &program),
-        )?;
-        let mut path = OsString::from(folder);
-        path.push(":");
-        path.push(std::env::var_os("PATH").unwrap_or_default());
-        self.set("PATH", path);
+    /// Version 1 of the AWS CLI does not read the endpoints from the environment, and would call AWS. `awslocal` would
+    /// call whatever listens on the port of LocalStack.
+    fn wrap_aws_cli(&mut self, folder: &Path) -> std::io::Result<()> {
+        for name in ["aws", "awslocal"] {
+            let Some(program) = in_path(name) else {
+                continue;
+            };
+            write_wrapper(&folder.join(name), &aws_wrapper(&program))?;
+            let mut path = OsString::from(folder);
+            path.push(":");
+            path.push(std::env::var_os("PATH").unwrap_or_default());
+            self.set("PATH", path);
+        }
         Ok(())
     }
 
@@ -122,6 +121,20 @@ impl SdkEnvironment {
     }
 }
 
+fn aws_wrapper(program: &Path) -> String {
+    include_str!("aws_wrapper.sh").replace("PROGRAM", &shell_word(&program.to_string_lossy()))
+}
+
+/// The command for a program of the user. An `awslocal` with a path would bypass its wrapper in `PATH`.
+pub(crate) fn command_for(program: &Path) -> Command {
+    if !(program.ends_with("awslocal") && program.components().count() > 1) {
+        return Command::new(program);
+    }
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", &aws_wrapper(program), "awslocal"]);
+    command
+}
+
 /// Whether a URL names the server at this host and port.
 pub(crate) fn is_url_of(server: &str, url: &str) -> bool {
     let plain = |url: &str| {
@@ -132,7 +145,7 @@ pub(crate) fn is_url_of(server: &str, url: &str) -> bool {
 }
 
 /// Writes a shell script that stands in front of another program in `PATH`.
-pub(crate) fn write_wrapper(file: &std::path::Path, script: &str) -> std::io::Result<()> {
+pub(crate) fn write_wrapper(file: &Path, script: &str) -> std::io::Result<()> {
     fs::write(file, [include_str!("leave_path.sh"), script].concat())?;
     fs::set_permissions(file, fs::Permissions::from_mode(0o755))
 }
