@@ -254,4 +254,39 @@ fn awslocal_is_redirected_only_for_sqs_and_sns() {
         String::from_utf8_lossy(&output.stdout),
         "--endpoint-url HERE sqs\n--endpoint-url HERE sns\nsts\ns3\n"
     );
+    let by_path = with(
+        temporary.path(),
+        &["--", &awslocal.to_string_lossy(), "sqs"],
+    )
+    .output();
+    assert_eq!(
+        by_path.expect("it runs").stdout,
+        b"--endpoint-url HERE sqs\n"
+    );
+}
+
+#[test]
+fn queue_file_may_name_a_later_queue_and_warns_of_settings_for_localstack() {
+    let home = folder();
+    let file = r#"
+        queues.a.attributes.RedrivePolicy = { deadLetterTargetArn = "arn:aws:sqs:us-east-1:000000000000:z", maxReceiveCount = 1 }
+        queues.z = {}"#;
+    std::fs::write(home.path().join("q.toml"), file).expect("written");
+    let mut up = binary::command();
+    up.args(binary::words(
+        "test --local --port 0 --json --stop-with-input --queues q.toml",
+    ))
+    .current_dir(&home);
+    up.envs([("AWS_DEFAULT_REGION", "eu-west-1"), ("PERSISTENCE", "1")]);
+    let piped = up
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut up = piped.spawn().expect("it starts");
+    let ready = std::io::Read::read_exact(up.stdout.as_mut().expect("piped"), &mut [0]);
+    let errors = binary::errors(&up.wait_with_output().expect("it ends"));
+    assert!(ready.is_ok(), "{errors}");
+    for part in ["add --region eu-west-1", "PERSISTENCE is ignored"] {
+        assert!(errors.contains(part), "{errors}");
+    }
 }

@@ -19,6 +19,7 @@ use super::{execution, service_call};
 use crate::access::authentication::verified_caller;
 use crate::config::setup::{Attributes, QueueDefinition, TopicDefinition, is_fifo};
 
+const REDRIVE: &str = "RedrivePolicy";
 const RETENTION: &str = "MessageRetentionPeriod";
 
 /// Why a file cannot be applied.
@@ -72,6 +73,8 @@ pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
         }
     }
     for (name, queue) in &file.queues {
+        let queue = &mut queue.clone();
+        queue.attributes.remove(REDRIVE);
         let done = match existing.get(name) {
             Some(stored) => update_queue(node, name, queue, stored).await,
             None => create_queue(node, name, queue).await,
@@ -170,12 +173,18 @@ async fn set_dead_letters(
     name: &str,
     queue: &QueueDefinition,
 ) -> Result<(), Refusal> {
-    let Some((target, max_receive_count)) = &queue.dead_letters else {
+    let of_table = queue
+        .dead_letters
+        .as_ref()
+        .map(|(target, max_receive_count)| {
+            let target = arn_of_queue(&node.default_queue(target));
+            json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count })
+                .to_string()
+        });
+    let Some(policy) = of_table.as_ref().or(queue.attributes.get(REDRIVE)) else {
         return Ok(());
     };
-    let target = arn_of_queue(&node.default_queue(target));
-    let policy = json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count });
-    let input = json!({ "QueueUrl": name, "Attributes": { "RedrivePolicy": policy.to_string() } });
+    let input = json!({ "QueueUrl": name, "Attributes": { REDRIVE: policy } });
     sqs(node, "SetQueueAttributes", &input).await.map(drop)
 }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
 use crate::operate::setup::SetupArgs;
+use crate::terminal::output::print_error;
 
 /// The settings of the image itself, which `packaging/package.py` and `packaging/Dockerfile` write.
 pub(super) const SETTINGS: [(&str, &str); 6] = [
@@ -41,12 +42,32 @@ pub(super) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure>
         return Ok(given);
     }
     let mounted = mounted_files();
+    if given.queues.is_none() {
+        warn_of_unread_file(&mounted);
+    }
     match given.init_scripts.or(mounted.init_scripts) {
         Some(scripts) if !Path::new("/bin/sh").exists() => Err(cannot_run(&scripts)),
         init_scripts => Ok(SetupArgs {
             queues: given.queues.or(mounted.queues),
             init_scripts,
         }),
+    }
+}
+
+/// Some compose files mount the configuration at another path, which they name in an option of Java.
+pub(super) fn warn_of_unread_file(mounted: &SetupArgs) {
+    const OTHER_FILE: &str = "/opt/config/elasticmq.conf";
+    if mounted.queues.is_none() && Path::new(OTHER_FILE).exists() {
+        print_error!("warning: {OTHER_FILE} is not read: mount it at {ELASTICMQ_FILE}");
+    }
+}
+
+/// Says what holds `instead`, if LocalStack's variable asks to keep the data.
+pub(super) fn warn_of_persistence(instead: &str) {
+    for name in ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"] {
+        if std::env::var(name).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true")) {
+            print_error!("warning: {name} is ignored: {instead}");
+        }
     }
 }
 

@@ -88,6 +88,26 @@ impl SetupPlan {
         }
     }
 
+    /// Warns if the variables of AWS name another region than the one in which the file's queues are created.
+    pub(crate) fn check_region(&self, region: &str, given: GivenNames) {
+        // The queues of ElasticMQ are found from any region.
+        let file = self
+            .file
+            .as_ref()
+            .filter(|it| !given.region && !it.definitions().is_of_elasticmq);
+        let mut variables = ["AWS_REGION", "AWS_DEFAULT_REGION", "DEFAULT_REGION"].into_iter();
+        let is_other = |it: &String| !it.is_empty() && it != region;
+        let other =
+            variables.find_map(|name| Some((name, std::env::var(name).ok().filter(is_other)?)));
+        if let Some((file, (name, other))) = file.zip(other) {
+            print_error!(
+                "warning: {name} is {other}, but the queues of {} are in {region}: add --region {other}, or set \
+                 ZONEMQ_REGION={other}",
+                file.path().display()
+            );
+        }
+    }
+
     /// The setup that nodes get at startup. One that replaces an emulator is for tests, whatever it keeps.
     pub(crate) fn for_nodes(&self, is_for_tests: bool) -> Setup {
         let file = self.file.as_ref().map(QueueFile::definitions);

@@ -61,6 +61,9 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     if args.chaos.is_some() && service.auth == Some(Auth::On) {
         return Err(Failure::Usage(FaultError::ChaosNotAllowed.to_string()));
     }
+    image::warn_of_persistence(
+        "`zonemq test` keeps nothing. `zonemq up` does, and so does the image without a command",
+    );
     up::run(UpArgs {
         // A temporary one is used instead.
         data: DataArgs {

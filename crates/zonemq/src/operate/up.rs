@@ -87,6 +87,11 @@ pub(crate) struct UpArgs {
 }
 
 impl UpArgs {
+    /// Whether another command has started it, such as `with` or `run`.
+    fn is_internal(&self) -> bool {
+        self.temporary && !self.audience.is_of_tests()
+    }
+
     fn audience(&self) -> Audience {
         if self.listen {
             Audience::Network
@@ -121,7 +126,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     }
     args.other_services.check_port(args.shape.port)?;
     // `with` names them itself, once for all its clusters.
-    if !args.temporary || args.audience.is_of_tests() {
+    if !args.is_internal() {
         ignored_input::of_local_cluster();
     }
     let plan = SetupPlan::read(&args.setup)?;
@@ -146,7 +151,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut orphaned = pin!(async {
-        if args.stop_with_input || (args.temporary && !args.audience().is_of_tests()) {
+        if args.stop_with_input || args.is_internal() {
             parent_process::input_ended().await;
         } else {
             std::future::pending::<()>().await;
@@ -312,6 +317,9 @@ async fn prepare_cluster(
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
     plan.choose_names(&mut service, args.given, stored);
+    if !args.is_internal() {
+        plan.check_region(&service.region, args.given);
+    }
     let cluster = match &existing {
         Some(cluster) if !args.fresh => {
             cluster.agrees_with(&args.shape, folder)?;

@@ -85,14 +85,18 @@ pub(super) struct FileError {
     pub(super) what: String,
 }
 
+const QUOTE_FIFO: &str = r#". The name of a FIFO queue or topic ends with .fifo, and needs quotes, as in [queues."orders.fifo"]"#;
+
 impl Contents {
     pub(super) fn from_toml(text: &str) -> Result<Contents, FileError> {
         toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let before = text.as_bytes().iter().take(start);
+            let is_unquoted = error.message().starts_with("unknown field `fifo`");
+            let advice = if is_unquoted { QUOTE_FIFO } else { "" };
             FileError {
                 line: Some(before.filter(|byte| **byte == b'\n').count() + 1),
-                what: error.message().to_owned(),
+                what: format!("{}{advice}", error.message()),
             }
         })
     }

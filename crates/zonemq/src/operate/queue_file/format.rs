@@ -82,14 +82,13 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
             ..contents
         }),
         Ok(contents) => Ok(contents.with_mentioned_queues()),
-        Err(_) if extension == "yaml" || extension == "yml" || looks_like_goaws(&text) => {
-            Err(format!(
-                "{} is YAML, such as GoAWS uses, which zonemq does not read: write its queues and topics as TOML, \
-                 as in [queues.orders] and [topics.events] with subscribers.orders = {{}}",
+        Err(mistake) => Err(match other_format(&extension.to_string_lossy(), &text) {
+            Some((format, way_out)) => format!(
+                "{} is {format}, which zonemq does not read: {way_out}",
                 path.display()
-            ))
-        }
-        Err(mistake) => Err(mistake),
+            ),
+            None => mistake,
+        }),
     }
 }
 
@@ -130,9 +129,41 @@ fn looks_like_hocon(text: &str) -> bool {
     })
 }
 
-fn looks_like_goaws(text: &str) -> bool {
-    let is_entry = |line: &str| line.trim_start().starts_with("- Name:");
-    text.lines().any(is_entry)
+/// The format of an invalid file that was written for another tool, and what to do instead.
+fn other_format(extension: &str, text: &str) -> Option<(&'static str, &'static str)> {
+    const REWRITE: &str = "write its queues and topics as TOML, as in [queues.orders] and [topics.events] with \
+                           subscribers.orders = {}";
+    let has_line = |start| {
+        text.lines()
+            .any(|line| line.trim_start().starts_with(start))
+    };
+    let has_any = |parts: &[&str]| parts.iter().any(|it| text.contains(it));
+    Some(match extension {
+        "toml" | "conf" | "hocon" if !has_line("- Name:") => return None,
+        _ if ["sh", "py"].contains(&extension) || text.starts_with("#!") => {
+            ("a script", "run it with --init-scripts instead of --queues")
+        }
+        _ if extension == "tf" || has_line("resource \"aws_") => (
+            "a configuration of Terraform",
+            "start without --queues, and run `terraform apply` with the endpoints of sqs and sns set to this server",
+        ),
+        _ if has_line("service:") && has_line("provider:") => {
+            ("a file of the Serverless Framework", REWRITE)
+        }
+        _ if has_any(&[
+            "AWSTemplateFormatVersion",
+            "AWS::SQS::",
+            "AWS::SNS::",
+            "AWS::Serverless",
+        ]) =>
+        {
+            ("a template of CloudFormation or SAM", REWRITE)
+        }
+        _ if has_line("- Name:") => ("YAML, such as GoAWS uses", REWRITE),
+        "yaml" | "yml" => ("YAML", REWRITE),
+        "json" if !looks_like_hocon(text) => ("JSON", REWRITE),
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
@@ -179,6 +210,41 @@ mod tests {
         ] {
             let refused = parsed(name, text.as_bytes()).expect_err(text);
             assert!(refused.contains(expected), "{refused}");
+        }
+    }
+
+    #[test]
+    fn file_of_another_tool_and_unquoted_fifo_name_get_a_way_out() {
+        for (name, text, part) in [
+            (
+                "template.yaml",
+                "Resources:\n  Q:\n    Type: AWS::SQS::Queue",
+                "CloudFormation",
+            ),
+            (
+                "t.json",
+                r#"{"Resources": {"Q": {"Type": "AWS::SQS::Queue"}}}"#,
+                "CloudFormation",
+            ),
+            (
+                "serverless.yml",
+                "service: a\nprovider:\n  name: aws",
+                "Serverless",
+            ),
+            ("main.tf", "provider \"aws\" {}", "terraform apply"),
+            (
+                "init",
+                "#!/bin/sh\nawslocal sqs list-queues",
+                "--init-scripts",
+            ),
+            (
+                "a.toml",
+                "[queues.orders.fifo]",
+                r#"[queues."orders.fifo"]"#,
+            ),
+        ] {
+            let error = parsed(name, text.as_bytes()).expect_err(name);
+            assert!(error.contains(part), "{error}");
         }
     }
 }
