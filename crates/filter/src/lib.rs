@@ -27,4 +27,4 @@ mod text_match;
 
 pub use error::PolicyError;
 pub use message::{Message, of_attributes, of_body};
-pub use policy::{FilterPolicy, Mismatch, Scope};
+pub use policy::{FilterPolicy, Mismatch, Scope, WrongType};

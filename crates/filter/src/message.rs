@@ -3,7 +3,7 @@
 use serde_json::{Map, Number, Value};
 
 /// The body or the attributes of a message, for [`crate::FilterPolicy::matches`].
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     pub(crate) values: Map<String, Value>,
     /// Set for messages without any attributes, to which SNS does not apply `exists: false`.
@@ -11,6 +11,19 @@ pub struct Message {
 }
 
 impl Message {
+    /// The value at this path. A list stands for its first element.
+    pub(crate) fn first_at(&self, path: &str) -> Option<&Value> {
+        fn first(value: &Value) -> &Value {
+            value.get(0).unwrap_or(value)
+        }
+        let nested = || {
+            let mut names = path.split('.');
+            let top = self.values.get(names.next()?)?;
+            names.try_fold(top, |value, name| first(value).get(name))
+        };
+        self.values.get(path).or_else(nested).map(first)
+    }
+
     /// Whether it has the top level of this path.
     pub(crate) fn has(&self, path: &str) -> bool {
         self.values.keys().any(|name| {

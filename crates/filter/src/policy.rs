@@ -3,7 +3,7 @@
 use crate::error::PolicyError;
 use crate::json::{Json, Member};
 use crate::message::Message;
-use crate::rule::Rule;
+use crate::rule::{Rule, type_of};
 use crate::search::{self, Missing};
 
 /// AWS's limit. The product, over all keys that must match together, of the number of rules and the depth of the key.
@@ -48,6 +48,17 @@ pub struct Mismatch {
     pub key: String,
     /// Whether the message lacks its top level. Otherwise, no rule holds for the value.
     pub is_missing: bool,
+    /// Present if no rule of the key holds for any value of that type.
+    pub wrong_type: Option<WrongType>,
+}
+
+/// The names of two types, such as `String` and `Number`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WrongType {
+    /// The type of the value in the message.
+    pub found: &'static str,
+    /// The type for which the first rule holds.
+    pub needed: &'static str,
 }
 
 /// A key and its rules.
@@ -58,6 +69,22 @@ pub(crate) struct Key {
     /// At least one rule must hold.
     pub(crate) rules: Vec<Rule>,
     depth: usize,
+}
+
+impl Key {
+    fn wrong_type(&self, message: &Message) -> Option<WrongType> {
+        let found = type_of(message.first_at(&self.path)?)?;
+        let needed: Vec<_> = self
+            .rules
+            .iter()
+            .map(Rule::needed_type)
+            .collect::<Option<_>>()?;
+        let first = *needed.first()?;
+        (!needed.contains(&found)).then_some(WrongType {
+            found,
+            needed: first,
+        })
+    }
 }
 
 impl FilterPolicy {
@@ -112,6 +139,7 @@ impl FilterPolicy {
         let describe = |key: &Key| Mismatch {
             key: key.path.clone(),
             is_missing: !message.has(&key.path),
+            wrong_type: key.wrong_type(message),
         };
         let all = self
             .combinations

@@ -65,6 +65,21 @@ impl Rule {
         }
     }
 
+    /// The only type of values for which it can hold, if there is one.
+    pub(crate) fn needed_type(&self) -> Option<&'static str> {
+        match self {
+            Rule::Equal(value) => type_of(value),
+            Rule::Numeric(..) => Some("Number"),
+            Rule::EqualIgnoringCase(_)
+            | Rule::Prefix(_)
+            | Rule::Suffix(_)
+            | Rule::Wildcard(_)
+            | Rule::AffixIgnoringCase(_)
+            | Rule::Network(..) => Some("String"),
+            _ => None,
+        }
+    }
+
     /// Whether the rule holds for this value, which is neither a list nor an object.
     pub(crate) fn holds_for(&self, value: &Value) -> bool {
         let text = value.as_str();
@@ -99,6 +114,16 @@ impl Rule {
             Rule::Exists => true,
             Rule::Absent => false,
         }
+    }
+}
+
+/// The name of the type of a single value.
+pub(crate) fn type_of(value: &Value) -> Option<&'static str> {
+    match value {
+        Value::String(_) => Some("String"),
+        Value::Number(_) => Some("Number"),
+        Value::Bool(_) => Some("Boolean"),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
 }
 

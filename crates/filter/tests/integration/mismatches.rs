@@ -25,3 +25,26 @@ fn mismatches_are_the_failed_keys_of_the_closest_combination() {
         assert_eq!(found, expected, "{message}");
     }
 }
+
+#[test]
+fn type_is_wrong_only_if_no_rule_of_the_key_accepts_it() {
+    for (rules, value, expected) in [
+        (
+            r#"{"numeric": [">", 1]}"#,
+            r#""7""#,
+            Some(("String", "Number")),
+        ),
+        (r#""7""#, "[7]", Some(("Number", "String"))),
+        ("true", r#""true""#, Some(("String", "Boolean"))),
+        (r#"1, "a""#, r#""7""#, None),
+        (r#"{"anything-but": 7}"#, "7", None),
+    ] {
+        let policy = FilterPolicy::parse(
+            &format!(r#"{{"a": {{"b": [{rules}]}}}}"#),
+            Scope::MessageBody,
+        );
+        let message = of_body(&format!(r#"{{"a": {{"b": {value}}}}}"#)).expect("an object");
+        let found = policy.expect("a policy").mismatches(&message)[0].wrong_type;
+        assert_eq!(found.map(|it| (it.found, it.needed)), expected, "{rules}");
+    }
+}

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use zonemq_filter::Mismatch;
+use zonemq_filter::{Message, Mismatch, WrongType};
 
-use crate::topics::subscription::FilterScope;
+use crate::topics::subscription::{Filter, FilterScope};
 
 /// The reason, which is displayed as a part of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,25 @@ pub enum Omission {
     Filtered(FilterScope, Vec<Mismatch>),
     /// With raw delivery, the message has more attributes than a queue accepts.
     TooManyAttributes,
+}
+
+impl Omission {
+    /// Why a filter rejects a message. `None` stands for a body that is no JSON object.
+    pub(super) fn by(filter: &Filter, message: Option<&Message>) -> Omission {
+        message.map_or(Omission::NoJson, |it| {
+            Omission::Filtered(filter.scope(), filter.mismatches(it))
+        })
+    }
+
+    /// Whether only its form keeps the message out. One that also fails by a value is meant for other subscribers.
+    pub fn is_of_form(&self) -> bool {
+        match self {
+            Omission::Filtered(_, keys) => {
+                !keys.is_empty() && keys.iter().all(|it| it.wrong_type.is_some())
+            }
+            other => *other == Omission::NoJson,
+        }
+    }
 }
 
 impl fmt::Display for Omission {
@@ -37,14 +56,25 @@ impl fmt::Display for Omission {
                     FilterScope::MessageAttributes => "attribute",
                     FilterScope::MessageBody => "field",
                 };
-                let each = keys.iter().map(|Mismatch { key, is_missing }| {
-                    let fails = if *is_missing {
-                        "is missing"
-                    } else {
-                        "does not match the filter policy"
-                    };
-                    format!("the {part} {key} {fails}")
-                });
+                let each = keys.iter().map(
+                    |Mismatch {
+                         key,
+                         is_missing,
+                         wrong_type,
+                     }| {
+                        if let Some(WrongType { found, needed }) = wrong_type {
+                            return format!(
+                                "the {part} {key} is a {found}, and the filter needs a {needed}"
+                            );
+                        }
+                        let fails = if *is_missing {
+                            "is missing"
+                        } else {
+                            "does not match the filter policy"
+                        };
+                        format!("the {part} {key} {fails}")
+                    },
+                );
                 f.write_str(&each.collect::<Vec<_>>().join(", and "))
             }
         }

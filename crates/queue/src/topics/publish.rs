@@ -204,12 +204,7 @@ impl State {
                 .as_ref()
                 .filter(|filter| !view.is_wanted_by(Some(filter)))
             {
-                let keys = view
-                    .message(filter.scope())
-                    .map(|message| filter.mismatches(message));
-                return Some(keys.map_or(Omission::NoJson, |keys| {
-                    Omission::Filtered(filter.scope(), keys)
-                }));
+                return Some(Omission::by(filter, view.message(filter.scope())));
             }
             let is_raw = it.form == DeliveryFormat::Raw && !it.queue.is_outbox();
             (is_raw && content.attributes.len() > MAX_ATTRIBUTES)
