@@ -23,6 +23,7 @@ mod lessons;
 mod long_poll;
 mod majority_loss;
 mod migration;
+mod mistakes;
 mod move_tasks;
 mod outages;
 mod path_access;

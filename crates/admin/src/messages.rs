@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimelineEvent {
     pub at_millis: u64,
-    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`.
+    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `copied` for each subscriber of a published message.
     pub event: String,
     /// The queue that held the message.
     pub queue: String,

@@ -68,13 +68,14 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
   return read("MessageId");
 }
 
-// The results of a message that was published with this id. A queue has got it only if a node holds its copy.
+// The results of a message that was published with this id. A queue has got it only if a node knows of its copy.
 export async function deliveries(topic, message, id) {
   const traces = (await get(`/console/messages/${id}`)).nodes.map(({ trace }) => trace ?? {});
   const has = (field, name) => traces.some((trace) => trace[field]?.includes(name));
+  const wasCopied = (name) => traces.some(({ life }) => life?.some((it) => it.queue === name));
   return results(topic, message, ({ protocol, endpoint }) => {
     if (protocol !== "sqs") return ["Queued for the endpoint", true];
-    if (has("copies", endpoint)) return ["Got it", true];
+    if (has("copies", endpoint) || wasCopied(endpoint)) return ["Got it", true];
     if (has("on_its_way_to", endpoint)) return [ON_ITS_WAY, true];
     return [
       "Matches, but has no copy now: a consumer has deleted it, or the queue has refused it",

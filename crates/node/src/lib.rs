@@ -73,6 +73,7 @@ mod fault_injection;
 mod folder_marks;
 mod memory_budget;
 mod message_kinds;
+mod mistakes;
 mod tls;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
@@ -87,6 +88,7 @@ pub use errors::{NodeFailure, StartError};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use folder_marks::FolderMark;
 pub use memory_budget::MemoryBudget;
+pub use mistakes::HINT_TARGET;
 
 pub use config::setup::Attributes;
 pub use config::setup::Definitions;

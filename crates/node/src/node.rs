@@ -51,6 +51,7 @@ use crate::member_list::stored_addresses::Trust;
 use crate::membership::rules_upgrade::RulesUpgrade;
 use crate::membership::{address_reset, reconciler};
 use crate::metrics::registry::Metrics;
+use crate::mistakes::Mistakes;
 use crate::peer_queries;
 use crate::placement::group_tasks::WAITING_EVENTS;
 use crate::placement::replicas::Replicas;
@@ -63,6 +64,7 @@ use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::secrets::cluster_secrets;
+use crate::setup::hints;
 use crate::slow_zones::{leaders, measurements};
 use crate::space::disk::DiskMonitor;
 use crate::spread::{readings, repair};
@@ -214,6 +216,8 @@ impl Node {
             replies: BodyMemory::new(config.memory_budget.bodies_bytes()),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
+            topic_counts: Arc::default(),
+            mistakes: Arc::new(Mistakes::new(config.setup.gives_hints)),
             partition_readings: PartitionReadings::default(),
             send_load: Arc::default(),
             admission: Admission::default(),
@@ -426,6 +430,7 @@ fn watch(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet
     background.spawn(survey::run(node.status.clone()));
     background.spawn(readings::run(router.clone()));
     background.spawn(repair::run(router.clone()));
+    background.spawn(hints::run(router.clone()));
 
     background.spawn(workers::run(node.webhooks.clone()));
     background.spawn(cluster_secrets::wrap_for_all_keys(node.secrets.clone()));

@@ -7,8 +7,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zonemq_raft::{ForwardedRequest, GroupId};
 
-use crate::admin::{access_keys, chosen_messages, reset};
+use crate::admin::{access_keys, chosen_messages};
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
+use crate::cluster_query::names::names_in;
 use crate::cluster_query::{preview, queue_key};
 use crate::contexts::Contexts;
 use crate::event_catalog::{correlation, endpoints, topics};
@@ -107,7 +108,7 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Partitions => json(&readings::read_in(&all)),
         GroupQuery::SpreadQueues => json(&repair::known_in(router, one).await),
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
-        GroupQuery::Names => json(&reset::names_in(router, all).await),
+        GroupQuery::Names => json(&names_in(router, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
         // Answered above, since it needs no replica.
         GroupQuery::Relayed(_) => None,

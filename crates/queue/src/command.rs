@@ -289,17 +289,27 @@ impl Command {
         }
     }
 
-    /// The one group that can execute the command, if its content decides that.
-    pub fn group(&self, directory: &Directory) -> Option<GroupId> {
+    /// The topic that the command is about.
+    pub fn topic(&self) -> Option<&TopicKey> {
         match self {
-            Command::Publish { topic, .. } => Some(directory.group_of_topic(topic)),
+            Command::Publish { topic, .. } => Some(topic),
             Command::Topic(command) => match &**command {
                 TopicCommand::ListSubscriptions {
                     of: SubscriptionsOf::Topic(topic),
                     ..
-                } => Some(directory.group_of_topic(topic)),
-                other => Some(directory.group_of_topic(other.topic()?)),
+                } => Some(topic),
+                other => other.topic(),
             },
+            _ => None,
+        }
+    }
+
+    /// The one group that can execute the command, if its content decides that.
+    pub fn group(&self, directory: &Directory) -> Option<GroupId> {
+        match self {
+            Command::Publish { .. } | Command::Topic(_) => {
+                Some(directory.group_of_topic(self.topic()?))
+            }
             Command::Deliver(delivery) => Some(delivery.to),
             Command::ListDeadLetterSourceQueues { .. } => None,
             // Messages for an HTTP endpoint wait in the group of their topic.

@@ -97,8 +97,12 @@ impl Context<'_> {
         }
         // Merged, because many requests of an entry are often about the same queue.
         let mut before = self.events.iter_mut().rev();
-        let is_of_polls =
-            |event: &&mut Event| !matches!(event, Event::Published { .. } | Event::Moved(_));
+        let is_of_polls = |event: &&mut Event| {
+            !matches!(
+                event,
+                Event::Published { .. } | Event::Moved(_) | Event::FannedOut(_)
+            )
+        };
         let last = before.find(is_of_polls);
         if let Some(Event::Visible {
             queue: last,
@@ -119,11 +123,13 @@ impl Context<'_> {
         &mut self,
         queue: &Arc<QueueKey>,
         message: MessageId,
+        original: MessageId,
         visible: u64,
     ) {
         self.events.push(Event::Published {
             queue: Arc::clone(queue),
             message,
+            original,
         });
         self.report_visible_in(queue, visible, || Arc::clone(queue));
     }

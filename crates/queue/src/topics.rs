@@ -9,6 +9,7 @@ mod memory;
 pub mod omission;
 mod publish;
 pub(crate) mod published;
+pub mod report;
 mod requests;
 mod resubscribe;
 pub mod subscription;
@@ -285,7 +286,8 @@ impl Topics {
         outboxes
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&TopicKey, &Topic)> {
+    /// All topics, in the order of their keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&TopicKey, &Topic)> {
         self.by_key.iter().map(|(key, topic)| (key, topic.as_ref()))
     }
 

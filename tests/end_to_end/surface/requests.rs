@@ -49,6 +49,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("POST", "/admin/webhooks/resume", ""),
     // Only a node that led knows of messages that broke a contract.
     ("GET", "/admin/topics?of=this-node", ""),
+    ("GET", "/admin/near-match?queue=q", ""),
     (
         "POST",
         "/admin/topics/recipients",

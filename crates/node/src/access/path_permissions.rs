@@ -65,7 +65,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 59] = [
+pub(crate) const PATHS: [(&str, Access); 60] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -97,6 +97,7 @@ pub(crate) const PATHS: [(&str, Access); 59] = [
     ("/admin/messages/{id}", Access::OperatorOrLocal),
     ("/admin/messages/{id}/body", Access::OperatorOrLocal),
     ("/admin/recording", Access::OperatorOrLocal),
+    ("/admin/near-match", Access::OperatorOrLocal),
     ("/admin/topics", Access::OperatorOrLocal),
     ("/admin/topics/recipients", Access::OperatorOrLocal),
     ("/admin/events", Access::OperatorOrLocal),

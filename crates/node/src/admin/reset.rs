@@ -15,21 +15,19 @@ use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 
 use crate::api::context::ApiContext;
-use crate::api::forwarding::Forwarding;
+use crate::api::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use crate::api::queue_file;
-use crate::cluster_query::group_queries::{GroupQuery, Replicas};
+use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::names::names_in;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
+use crate::mistakes::Mistake;
 
 const RESET: &str = "/admin/reset";
-/// Those of moto, `MiniStack` and LocalStack.
-const RESETS_OF_EMULATORS: [&str; 3] = [
-    "/moto-api/reset",
-    "/_ministack/reset",
-    "/_localstack/state/reset",
-];
+const SCRIPTS_DO_NOT_RUN: &str = "a reset has deleted the queues and topics of the init scripts, and does not run these again, \
+                                  whatever /_localstack/init says: ?recreate creates only those of --queues";
 
 /// Only test nodes allow it, as they allow to advance the clock.
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
@@ -74,6 +72,12 @@ async fn reset(
     match resetting.await {
         Ok((queues, topics)) => {
             let mut result = serde_json::json!({ "queues": queues, "topics": topics });
+            if !node.readiness.progress.borrow().scripts.is_empty() {
+                node.groups
+                    .of_cluster()
+                    .mistakes
+                    .note(Mistake::Other(SCRIPTS_DO_NOT_RUN));
+            }
             let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
             if let Some((name, _)) =
                 parameters.find(|(it, _)| it != "recreate" && it != "other-services")
@@ -135,26 +139,4 @@ async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
         execute(Command::DeleteQueue { queue }).await?;
     }
     Ok(count)
-}
-
-/// The queues and topics of some groups, including all that were created before this call.
-pub(crate) async fn names_in(
-    router: &crate::routing::router::Router,
-    replicas: Replicas,
-) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
-    let (mut queues, mut topics) = (Vec::new(), Vec::new());
-    for replica in replicas {
-        let current = router.until_current(&replica).await;
-        current.map_err(|unavailable| unavailable.to_string())?;
-        replica.group.read(|state| {
-            queues.extend(
-                state
-                    .queue_keys()
-                    .filter(|key| !key.is_outbox() && !state.is_guest(key))
-                    .cloned(),
-            );
-            topics.extend(state.topics().details().map(|topic| topic.key));
-        });
-    }
-    Ok((queues, topics))
 }

@@ -38,7 +38,7 @@ pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<
 /// The account of the queue or topic that stores some ARNs, and these ARNs.
 type Arns<'c> = (Option<&'c String>, Vec<&'c mut QueueKey>);
 
-fn named_by_arn(command: &mut Command) -> Arns<'_> {
+pub(super) fn named_by_arn(command: &mut Command) -> Arns<'_> {
     match command {
         Command::CreateQueue {
             queue,

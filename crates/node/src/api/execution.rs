@@ -9,12 +9,14 @@ use bytes::Bytes;
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome};
 use zonemq_queue::ids::QueueKey;
+use zonemq_queue::topics::command::TopicError;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
 use super::context::ApiContext;
 use super::service_call::{self, Call};
 use crate::body_memory::large_size;
+use crate::mistakes::Named;
 
 /// A call that had no effect, and whose queue may not exist.
 pub(crate) struct Missed {
@@ -24,6 +26,14 @@ pub(crate) struct Missed {
 }
 
 impl Missed {
+    /// Notes it as a mistake of the client.
+    pub(super) fn note(&self, node: &ApiContext) {
+        if self.error == CommandError::QueueDoesNotExist {
+            let mistakes = &node.groups.of_cluster().mistakes;
+            mistakes.note_missing(self.call.operation(), Named::queue(&self.queue));
+        }
+    }
+
     /// The response with the error of the leader.
     pub(crate) fn into_response(self, request_id: &str) -> Response<Bytes> {
         self.call.answer(Some(Err(self.error)), request_id)
@@ -49,6 +59,9 @@ pub(crate) async fn answer(
     let Some(mut command) = call.take_command() else {
         return Ok(call.answer(None, request_id));
     };
+    if let Command::CreateQueue { queue, .. } = &command {
+        node.groups.of_cluster().mistakes.note_creation(queue);
+    }
     let router = &node.router;
     if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
         && let Err(why) = node.authenticator.record_requirement(router).await
@@ -94,6 +107,14 @@ pub(crate) async fn answer(
         let (queue, error) = (queue.clone(), error.clone());
         return Err(Box::new(Missed { queue, call, error }));
     }
+    if let Ok(Err(error)) = &reply
+        && let Some(named) = other_missing(&mut command, error)
+    {
+        node.groups
+            .of_cluster()
+            .mistakes
+            .note_missing(call.operation(), named);
+    }
     drop(command);
     Ok(match reply {
         // The leader's error has no details, since every release must understand it.
@@ -125,6 +146,19 @@ pub(crate) async fn answer(
         }
         Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
     })
+}
+
+/// The topic or dead-letter queue for lack of which a command has failed.
+fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
+    match error {
+        CommandError::DeadLetterQueueDoesNotExist => {
+            Some(Named::queue(arn_lookup::named_by_arn(command).1.first()?))
+        }
+        CommandError::Topic(error) if **error == TopicError::DoesNotExist => {
+            command.topic().map(Named::topic)
+        }
+        _ => None,
+    }
 }
 
 /// Anonymous callers are denied access whether or not the queue exists.

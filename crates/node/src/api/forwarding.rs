@@ -29,6 +29,13 @@ use crate::config::{OtherServices, PlainHttp};
 use crate::http::client::send_request;
 use crate::http::origin_check::OriginCheck;
 
+/// The paths that reset moto, `MiniStack` and LocalStack.
+pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
+    "/moto-api/reset",
+    "/_ministack/reset",
+    "/_localstack/state/reset",
+];
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);

@@ -15,7 +15,7 @@ use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
 use super::execution;
-use super::forwarding::Unserved;
+use super::forwarding::{RESETS_OF_EMULATORS, Unserved};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
@@ -25,6 +25,7 @@ use crate::http::cors::{allow_origin, preflight};
 use crate::http::early_close::CloseGuard;
 use crate::http::origin_check::check_page_is_named;
 use crate::http::request_body::discard;
+use crate::mistakes::Mistake;
 use crate::policies::condition_keys::with_headers;
 
 /// Operation label of requests that name no known operation.
@@ -145,6 +146,10 @@ async fn read(
     };
     if may_forward && is_unserved() {
         return Err(Rejection::Unserved(Box::new(Unserved(request))));
+    }
+    if decoded.is_err() && RESETS_OF_EMULATORS.contains(&request.uri().path()) {
+        let hint = "a request to the reset path of another emulator has deleted nothing: use POST /admin/reset";
+        node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
     }
     let (call, identity) = decoded.map_err(Rejection::Failed)?;
     check_link(node, &request, &call).map_err(Rejection::Failed)?;

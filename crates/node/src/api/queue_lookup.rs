@@ -123,7 +123,10 @@ pub(super) async fn answer(
             answered = execution::answer(node, caller, call, by, request_id).await;
         }
     }
-    answered.unwrap_or_else(|missed| missed.into_response(request_id))
+    answered.unwrap_or_else(|missed| {
+        missed.note(node);
+        missed.into_response(request_id)
+    })
 }
 
 /// The queue to try instead of one that was not found. The error says why that cannot be known at the moment.
@@ -154,6 +157,7 @@ pub(super) async fn explain(
     missed: Missed,
     request_id: &str,
 ) -> Response<Bytes> {
+    missed.note(node);
     if node.authenticator.requires_signatures() {
         return missed.into_response(request_id);
     }

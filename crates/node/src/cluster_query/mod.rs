@@ -4,6 +4,7 @@ pub(crate) mod group_queries;
 pub(crate) mod history_exchange;
 pub(crate) mod inspection;
 pub(crate) mod left_out;
+pub(crate) mod names;
 pub(crate) mod peer;
 pub(crate) mod preview;
 pub(crate) mod queue_key;

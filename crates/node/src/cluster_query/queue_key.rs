@@ -12,10 +12,12 @@ use zonemq_queue::state::State;
 
 use super::group_queries::{GroupQuery, complete};
 use super::left_out::{is_spread, lacks_partition};
+use super::names;
 use crate::config::NodeConfig;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
+use crate::mistakes::Named;
 use crate::routing::router::Router;
 
 /// Without a leader, a node answers from its own replicas after this time.
@@ -90,9 +92,13 @@ pub(crate) async fn queue_named(
             );
             Err(Refusal::unavailable(why))
         }
-        0 => Err(Refusal::not_found(format!(
-            "there is no queue {name} on this node"
-        ))),
+        0 => {
+            let advice = names::advice(router, &Named::queue(&preferred)).await;
+            let advice = advice.map(|it| format!(". {it}")).unwrap_or_default();
+            Err(Refusal::not_found(format!(
+                "there is no queue {name} on this node{advice}"
+            )))
+        }
         1 => Ok(found.swap_remove(0)),
         _ => {
             let locations = found.iter();

@@ -14,6 +14,9 @@ pub type Attributes = BTreeMap<String, String>;
 pub struct Setup {
     /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
     pub is_for_tests: bool,
+    /// Whether the node logs requests for queues and topics that do not exist. It always logs dropped messages.
+    #[serde(skip)]
+    pub gives_hints: bool,
     /// The contents of the file of `--queues`.
     pub file: Option<Definitions>,
     /// How far the setup is when the node starts. The program that started it reports the rest.

@@ -14,6 +14,7 @@ use zonemq_queue::message::{AttributeContent, AttributeValue, Content};
 use zonemq_queue::queues::attributes::Tags;
 use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::contract::Contract;
+use zonemq_queue::topics::omission::Omission;
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::arn_of_topic;
@@ -23,6 +24,7 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
+use crate::leader::topic_counts::{CopyCounts, TopicTraffic};
 
 /// More than a person looks through.
 const MAX_TOPICS: usize = 500;
@@ -52,6 +54,10 @@ struct Topic {
     contract: Option<Contract>,
     /// While this node led, since its start.
     breaches: TopicViolations,
+    /// Like the counts of subscribers, also while this node led.
+    published: u64,
+    published_per_second: f64,
+    delivered_per_second: f64,
     subscribers: Vec<SubscriberInfo>,
 }
 
@@ -73,11 +79,31 @@ struct SubscriberInfo {
     filter: Option<String>,
     filter_scope: &'static str,
     dead_letter_queue: Option<String>,
+    #[serde(flatten)]
+    counts: CopyCounts,
+    /// Why it has not got the latest messages. Empty if it has.
+    reason: String,
+    needs_attention: bool,
 }
 
 impl SubscriberInfo {
-    fn of(subscriber: Subscriber, waiting: u64) -> SubscriberInfo {
+    fn of(
+        subscriber: Subscriber,
+        waiting: u64,
+        has_queue: bool,
+        traffic: &TopicTraffic,
+    ) -> SubscriberInfo {
         let pending = !subscriber.is_confirmed();
+        let own = traffic.subscriptions.get(&subscriber.id);
+        let (reason, needs_attention) = if pending {
+            (
+                Omission::NotConfirmed.to_string(),
+                traffic.published.total > 0,
+            )
+        } else {
+            own.and_then(|it| it.reason(subscriber.subscription.filter.as_ref(), has_queue))
+                .unwrap_or_default()
+        };
         let subscription = subscriber.subscription;
         let server = subscriber.http_endpoint.as_ref();
         SubscriberInfo {
@@ -90,6 +116,9 @@ impl SubscriberInfo {
             queue_arn: server.is_none().then(|| subscription.queue.arn()),
             raw: subscription.form == DeliveryFormat::Raw,
             pending,
+            counts: own.map(|it| it.counts).unwrap_or_default(),
+            reason,
+            needs_attention,
             waiting,
             filter: subscription
                 .filter
@@ -128,6 +157,10 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
     // A clone, so that requests are not blocked: clones share their pages.
     let state = replica.group.read(Clone::clone);
     let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
+        let (traffic, now) = (
+            replica.topic_counts.of(&topic.key),
+            replica.group.time().now(),
+        );
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;
@@ -135,7 +168,8 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
                 Some(_) => state.messages_in(queue),
                 None => 0,
             };
-            SubscriberInfo::of(subscriber, waiting)
+            let has_queue = state.created_at(queue).is_some();
+            SubscriberInfo::of(subscriber, waiting, has_queue, &traffic)
         });
         let shown = Topic {
             name: topic.key.name.clone(),
@@ -146,6 +180,9 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
             group: replica.group.id().0,
             contract: contract.and_then(|text| Contract::parse(text)),
             breaches: replica.contracts.of(&topic.key),
+            published: traffic.published.total,
+            published_per_second: traffic.published.per_second(now),
+            delivered_per_second: traffic.delivered.per_second(now),
             subscribers: subscribers.collect(),
             tags: topic.tags,
         };

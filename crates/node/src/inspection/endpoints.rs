@@ -21,6 +21,7 @@ pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
         .route("/admin/queues/{name}/messages", get(peek::peek))
         .route("/admin/messages/{id}/body", get(message_trace::body))
         .route("/admin/messages/{id}", get(message_trace::here))
+        .route("/admin/near-match", get(queue_endpoints::near_match))
         .route("/admin/topics", get(topics::topics))
         .route("/admin/recording", get(recording::here))
         .with_state(node.clone())

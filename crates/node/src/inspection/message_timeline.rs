@@ -37,7 +37,10 @@ pub(super) fn timeline_of(
                 let says = "sent again, and dropped as a duplicate".to_owned();
                 life.push(event_at(*at, "sent", queue, says));
             }
-            EventKind::Sent(_) => {
+            EventKind::Copied { original, copy } if *original == id => {
+                life.push(copied(*at, queue, *copy));
+            }
+            EventKind::Sent(_) | EventKind::Copied { .. } => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
                 life.push(event_at(*at, "sent", queue, says));
@@ -102,6 +105,22 @@ pub(super) fn timeline_of(
         life.push(returned(until, by));
     }
     life
+}
+
+fn copied(at: Millis, queue: &QueueKey, copy: MessageId) -> TimelineEvent {
+    if queue.is_outbox() {
+        return event_at(
+            at,
+            "queued",
+            queue,
+            format!("queued for the HTTP endpoint of {}", queue.name),
+        );
+    }
+    let says = format!("delivered to {}, as a copy with its own id", queue.name);
+    TimelineEvent {
+        other_id: Some(copy.to_string()),
+        ..event_at(at, "copied", queue, says)
+    }
 }
 
 fn returned(at: Millis, by: &MessageEvent) -> TimelineEvent {

@@ -15,12 +15,14 @@ use super::queue_report::QueueReport;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete_unless_partial};
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::cluster_query::left_out::is_spread;
+use crate::cluster_query::names::advice;
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::queue_history::{Curves, Window};
 use crate::leader::service::LeaderService;
+use crate::mistakes::Named;
 
 const INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;
@@ -116,6 +118,20 @@ pub(super) async fn one(
         Ok(None) => answer,
         Err(unanswered) => Err(unanswered.into()),
     }
+}
+
+/// `GET /admin/near-match?queue=NAME` or `?topic=NAME`: a question that names what may be meant, or no text.
+pub(super) async fn near_match(
+    State(node): State<Arc<InspectionContext>>,
+    uri: Uri,
+) -> Result<String, Refusal> {
+    let asked = ["queue", "topic"]
+        .into_iter()
+        .find_map(|kind| Some((kind, text_in(&uri, kind)?)));
+    let (kind, name) =
+        asked.ok_or_else(|| Refusal::bad_request("add ?queue=NAME or ?topic=NAME"))?;
+    let wanted = Named::new(kind, [&node.config.account, &node.config.region, &name]);
+    Ok(advice(&node.router, &wanted).await.unwrap_or_default())
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.

@@ -13,6 +13,8 @@ use zonemq_queue::command::Event;
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::ids::GroupId;
 
+use crate::mistakes::{Mistake, Mistakes};
+
 /// For each channel, the number after the last item of interest.
 type Ends = BTreeMap<GroupId, u64>;
 
@@ -163,21 +165,14 @@ impl Arrivals {
     }
 
     /// Counts and logs the messages that the events of an entry tell of as dropped.
-    pub(super) fn count_dropped(&self, events: &[Event]) {
-        let mut by_queue: BTreeMap<&str, u64> = BTreeMap::new();
+    pub(super) fn count_dropped(&self, events: &[Event], mistakes: &Mistakes) {
         for event in events {
-            if let Event::Dropped { queue } = event {
-                *by_queue.entry(&queue.name).or_default() += 1;
+            if let Event::Dropped { queue, is_copy } = event {
+                self.dropped.fetch_add(1, Relaxed);
+                if !is_copy {
+                    mistakes.note(Mistake::NotReturned(queue.clone()));
+                }
             }
-        }
-        for (queue, messages) in by_queue {
-            self.dropped.fetch_add(messages, Relaxed);
-            tracing::warn!(
-                queue,
-                messages,
-                "messages are dropped: their queue in another group is gone or rejects them, and they have no source \
-                 or dead-letter queue to go to"
-            );
         }
     }
 

@@ -143,6 +143,7 @@ impl WaitLists {
             Event::ClockAdvanced => self.wake_all(),
             Event::Published { .. }
             | Event::Moved(_)
+            | Event::FannedOut(_)
             | Event::Appended { .. }
             | Event::Deduplicated { .. }
             | Event::Dropped { .. } => {}

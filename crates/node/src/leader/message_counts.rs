@@ -174,13 +174,21 @@ impl MessageCounters {
     pub(crate) fn count_applied(&self, events: &[Event], now: Millis) {
         for event in events {
             match event {
-                // Outboxes of HTTP endpoints are internal.
-                Event::Published { queue, message } if !queue.is_outbox() => {
+                Event::Published {
+                    queue,
+                    message,
+                    original,
+                } => {
+                    let (original, copy) = (*original, *message);
+                    self.events
+                        .record(now, queue, [EventKind::Copied { original, copy }]);
+                    // Outboxes of HTTP endpoints are internal.
+                    if queue.is_outbox() {
+                        continue;
+                    }
                     self.total.sent.fetch_add(1, Ordering::Relaxed);
                     if let Some(counters) = self.counters(queue) {
                         counters.counters.sent.fetch_add(1, Ordering::Relaxed);
-                        self.events
-                            .record(now, &counters.queue, [EventKind::Sent(*message)]);
                     }
                 }
                 Event::Deduplicated { queue } => {
@@ -388,6 +396,7 @@ mod tests {
         let published = |queue: &QueueKey| Event::Published {
             queue: Arc::new(queue.clone()),
             message: MessageId(1),
+            original: MessageId(2),
         };
         let events = [&queue_key("a"), &outbox, &queue_key("b"), &queue_key("a")].map(published);
         message_counters.count_applied(&events, Millis(1));

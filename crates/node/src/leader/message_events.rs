@@ -48,6 +48,11 @@ pub(crate) struct MessageEvent {
 pub(crate) enum EventKind {
     /// The message is committed. Recorded again if a duplicate was dropped.
     Sent(MessageId),
+    /// A topic has added a copy of a published message.
+    Copied {
+        original: MessageId,
+        copy: MessageId,
+    },
     Received {
         message: MessageId,
         key: MessageKey,
@@ -139,6 +144,7 @@ impl MessageEvent {
             EventKind::Sent(message)
             | EventKind::DeletedById(message)
             | EventKind::Received { message, .. } => *message == id,
+            EventKind::Copied { original, copy } => *original == id || *copy == id,
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
             EventKind::Hidden { key, .. } | EventKind::Deleted(key) => {
                 location.is_some_and(|(queue, known)| known == key && **queue == *self.queue)

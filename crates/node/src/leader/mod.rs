@@ -23,3 +23,4 @@ pub(crate) mod send_load;
 pub(crate) mod service;
 pub(crate) mod spreading;
 pub(crate) mod topic_contracts;
+pub(crate) mod topic_counts;

@@ -35,6 +35,7 @@ impl LeaderService {
             move_task_started: Arc::default(),
             lacks_disk_space: Arc::default(),
             message_counters: MessageCounters::default(),
+            topic_counts: Arc::default(),
             queue_history: QueueHistory::default(),
             contracts: self.contracts.for_another_group(),
             send_load: Arc::default(),

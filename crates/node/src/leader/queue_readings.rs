@@ -126,6 +126,9 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
         leader.message_counters.events.expire(stamp);
         let exists = |topic: &_| leader.group.read(|it| it.topics().get(topic).is_some());
         leader.contracts.retain_topics(exists);
+        leader
+            .topic_counts
+            .retain(|| leader.group.read(|it| it.topics().clone()));
     }
 }
 

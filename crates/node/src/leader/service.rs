@@ -27,9 +27,11 @@ use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
+use super::topic_counts::TopicCounts;
 use crate::admission::Admission;
 use crate::body_memory::BodyMemory;
 use crate::encryption::message_bodies::Encryption;
+use crate::mistakes::Mistakes;
 use crate::policies::authorizer::{Authorizer, States};
 use crate::policies::new_policy::NewPolicy;
 use crate::space::disk::DiskMonitor;
@@ -58,6 +60,9 @@ pub(crate) struct LeaderService {
     pub(crate) replies: BodyMemory,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
+    pub(crate) topic_counts: Arc<TopicCounts>,
+    /// Shared by all groups of the node.
+    pub(crate) mistakes: Arc<Mistakes>,
     pub(crate) partition_readings: PartitionReadings,
     pub(crate) send_load: Arc<SendLoad>,
     pub(crate) admission: Admission,
@@ -145,6 +150,7 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(reply));
             }
         }
+        self.topic_counts.forget_if_deleted_by(&request.command);
         let counted = self.counted(&request.command);
         let watched = known
             .is_none()
@@ -223,11 +229,17 @@ impl LeaderService {
                 }
             }
             if leadership.borrow().leader == Some(me) {
-                self.arrivals.count_dropped(events);
+                self.arrivals.count_dropped(events, &self.mistakes);
             }
             if entry.is_proposed_here {
                 let now = self.group.time().now();
                 self.message_counters.count_applied(events, now);
+                let filter_of = |topic: &_, id| {
+                    let subscriber = self.group.read(|it| it.topics().subscriber(topic, id))?;
+                    subscriber.subscription.filter.clone()
+                };
+                self.topic_counts
+                    .count(events, now, filter_of, &self.mistakes);
             }
         };
         let (waiters, time) = (self.waiters.clone(), self.group.time().clone());

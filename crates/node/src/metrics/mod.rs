@@ -8,3 +8,4 @@ mod process;
 mod queues;
 pub(crate) mod registry;
 mod scrapes;
+mod topics;

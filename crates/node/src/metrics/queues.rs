@@ -26,8 +26,8 @@ use crate::routing::groups::Groups;
 
 /// The most queues with their own series.
 const MAX_QUEUES: usize = 20_000;
-/// The series of the busiest queues. All other metrics need at most 150 kB, so if few queues hold messages, the text
-/// stays below 1 MB.
+/// The series of the busiest queues. All other metrics but those of topics need at most 150 kB, so with few topics, and few
+/// queues that hold messages, the text stays below 1 MB.
 const MAX_SERIES_BYTES: usize = 850_000;
 /// Series of each queue.
 const SERIES: usize = 8;

@@ -27,6 +27,7 @@ use super::named_queues::NamedQueues;
 use super::process::ProcessMetrics;
 use super::queues::QueueMetrics;
 use super::scrapes::ScrapeLimiter;
+use super::topics::TopicMetrics;
 use crate::config::NodeConfig;
 use crate::http::connection_limit::ConnectionUsage;
 use crate::routing::groups::Groups;
@@ -87,6 +88,7 @@ pub(crate) struct Metrics {
     clock_offset: Gauge<f64, AtomicU64>,
     memory: MemoryMetrics,
     queues: QueueMetrics,
+    topics: TopicMetrics,
     process: ProcessMetrics,
     pub(super) scrapes: ScrapeLimiter,
 }
@@ -141,6 +143,7 @@ impl Metrics {
             active_faults: metric(registry, "active_faults", "Active injected faults"),
             memory: MemoryMetrics::new(registry),
             queues: QueueMetrics::new(registry),
+            topics: TopicMetrics::new(registry),
             clock_offset: metric_in(
                 Unit::Seconds,
                 registry,
@@ -270,6 +273,7 @@ impl Metrics {
             }
         }
         self.queues.read(groups, named);
+        self.topics.read(groups);
         let waiting = groups.waiting_receivers();
         self.waiting_receivers.set(gauge_value(waiting as u64));
         let disk = &groups.of_cluster().disk_monitor;

@@ -92,7 +92,7 @@ fn add_answer_of_groups(to: &mut Samples<Json>, query: &GroupQuery) {
         GroupQuery::Catalog => answer!(to, endpoints::catalog_in(_)),
         GroupQuery::Correlation(_) => answer!(to, correlation::trace_in(_, _, _).await),
         GroupQuery::Policy(_) => answer!(to, access_keys::explain_in(_, _)),
-        GroupQuery::Names => answer!(to, reset::names_in(_, _).await),
+        GroupQuery::Names => answer!(to, names_in(_, _).await),
         GroupQuery::DeadLetterSources => answer!(to, dead_letter_sources::links_in(_)),
         GroupQuery::Preview(..) => answer!(to, preview::preview_in(_, _, _, _).await),
         GroupQuery::Omissions(_) => answer!(to, topics::omissions_in(_, _)),

@@ -18,6 +18,7 @@ use zonemq_queue::state::State;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
+use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 use zonemq_sns::http_delivery::{self, Confirmation};
 use zonemq_sns::{DeliveryPolicy, without_password};
@@ -32,6 +33,7 @@ use super::server_address::Server;
 use crate::config::PlainHttp;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
+use crate::mistakes::Mistake;
 use crate::routing::router::Unavailable;
 
 /// Timeout for a response, as in SNS.
@@ -48,7 +50,7 @@ pub(super) struct Worker {
     node: Arc<WebhookContext>,
     /// The group of the topic, which also holds the queue of this subscription.
     service: Arc<LeaderService>,
-    topic: TopicKey,
+    topic: Arc<TopicKey>,
     subscription: SubscriptionId,
     links: Links,
     host: Arc<Host>,
@@ -119,7 +121,7 @@ impl Worker {
             certificate_host: config.sns_certificate_host.clone(),
         };
         Worker {
-            topic: subscriber.topic.clone(),
+            topic: Arc::new(subscriber.topic.clone()),
             subscription: subscriber.id,
             node,
             service,
@@ -331,9 +333,11 @@ impl Worker {
             let (begun, began_at) = (Instant::now(), self.now());
             let refusal = self.post(server, request).await.err();
             let took = begun.elapsed();
-            match refusal {
-                None => self.failures.lock().succeeded(self.now()),
-                Some(_) => self.failures.lock().failed(began_at, self.now()),
+            if refusal.is_none() {
+                self.failures.lock().succeeded(self.now());
+                self.count(&CopyResult::Delivered);
+            } else {
+                self.failures.lock().failed(began_at, self.now());
             }
             if let (None, Some((chaos, again))) = (&refusal, chaos)
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
@@ -354,6 +358,9 @@ impl Worker {
             drop(permit);
             if let Some(Refusal { why, kind, .. }) = refusal {
                 self.log_failure(server, "did not take a message", &why);
+                self.service
+                    .topic_counts
+                    .note_failed_call(&self.topic, self.subscription, why);
                 let tries = received.message.receive_count;
                 let delay = policy.delay_after(tries);
                 if let Some(delay) = delay.filter(|_| kind != RefusalKind::ForGood) {
@@ -396,6 +403,23 @@ impl Worker {
             &self.links,
             signature.as_ref(),
         )
+    }
+
+    fn count(&self, result: &CopyResult) {
+        let (topic, id, now) = (
+            &self.topic,
+            self.subscription,
+            self.service.group.time().now(),
+        );
+        self.service
+            .topic_counts
+            .count_for_endpoint(topic, id, result, now);
+        if *result == CopyResult::Dropped {
+            self.node.dropped_messages.inc();
+            self.service
+                .mistakes
+                .note(Mistake::Undelivered(topic.clone(), id));
+        }
     }
 
     fn now(&self) -> Moment {

@@ -1,5 +1,6 @@
 //! The sending end of channels: items are appended, read for a delivery, and removed when they are acknowledged.
 
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use crate::ids::{GroupId, QueueKey};
 use crate::message::ContentLocation;
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
+use crate::topics::report::Rejection;
 
 /// A delivery takes no further item once it has this size.
 const DELIVERY_BYTES: usize = 1 << 20;
@@ -118,6 +120,13 @@ impl State {
                 }
             }
             Kind::Published(published, recipients) => {
+                let not_taken: BTreeSet<u32> = refused.iter().map(|it| it.recipient).collect();
+                for (_, to) in (0..)
+                    .zip(recipients)
+                    .filter(|(at, _)| !not_taken.contains(at))
+                {
+                    fan_out.note_taken(to);
+                }
                 for refusal in refused {
                     let Some(to) = recipients.get(refusal.recipient as usize) else {
                         continue;
@@ -127,14 +136,19 @@ impl State {
                     } else if !self.redirect_copy(
                         published,
                         to,
+                        Rejection::Unknown,
                         fan_out.next_ordinal(),
                         fan_out,
                         context,
                     ) {
                         let queue = Arc::clone(&to.queue);
-                        context.events.push(Event::Dropped { queue });
+                        context.events.push(Event::Dropped {
+                            queue,
+                            is_copy: true,
+                        });
                     }
                 }
+                fan_out.report(&published.topic, None, context);
                 self.send_copies(fan_out, context);
             }
         }
@@ -152,7 +166,10 @@ impl State {
             context.report_visible(&transfer.from, partition.messages.take_became_receivable());
         } else {
             let queue = Arc::clone(&transfer.to);
-            context.events.push(Event::Dropped { queue });
+            context.events.push(Event::Dropped {
+                queue,
+                is_copy: false,
+            });
         }
     }
 }

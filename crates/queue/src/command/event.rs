@@ -7,6 +7,7 @@ use crate::ids::{GroupId, MessageId, QueueKey};
 use crate::message::ContentLocation;
 use crate::state::garbage::Garbage;
 use crate::time::Millis;
+use crate::topics::report::DeliveryReport;
 
 /// What the node needs to know about an applied batch, for long polls and for the history of messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +25,11 @@ pub enum Event {
     Published {
         queue: Arc<QueueKey>,
         message: MessageId,
+        /// The id that the publisher has received.
+        original: MessageId,
     },
+    /// Subscriptions have got a message, or have not.
+    FannedOut(Box<DeliveryReport>),
     /// A FIFO queue has acknowledged a duplicate, and dropped it.
     Deduplicated { queue: QueueKey },
     /// A message was moved to another queue.
@@ -36,7 +41,11 @@ pub enum Event {
     /// The clock was advanced, so any queue may have new visible messages.
     ClockAdvanced,
     /// Another group has refused a message for this queue, and no other queue has taken it.
-    Dropped { queue: Arc<QueueKey> },
+    Dropped {
+        queue: Arc<QueueKey>,
+        /// Whether it is the copy of a published message, which also has a [report](Event::FannedOut).
+        is_copy: bool,
+    },
     /// An item was appended to the channel to another group.
     Appended {
         to: GroupId,

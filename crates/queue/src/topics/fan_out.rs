@@ -7,7 +7,8 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
-use crate::ids::{GroupId, SubscriptionId};
+use crate::command::Event;
+use crate::ids::{GroupId, SubscriptionId, TopicKey};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -15,6 +16,7 @@ use crate::messages::partition::Partition;
 use crate::state::{Context, State};
 use crate::time::{Millis, Seconds};
 use crate::topics::published::{Published, Recipient};
+use crate::topics::report::{CopyResult, DeliveryReport, FilterInput, Rejection};
 
 /// What a queue has done with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +34,8 @@ pub(crate) struct FanOut {
     copies: usize,
     /// Copies of the current message for other groups. With alternative texts, it has several contents.
     remote: BTreeMap<(GroupId, ContentLocation), (Published, Vec<Recipient>)>,
+    /// Of the copies of the current message.
+    results: Vec<(SubscriptionId, CopyResult)>,
 }
 
 impl FanOut {
@@ -40,6 +44,7 @@ impl FanOut {
         FanOut {
             copies: messages,
             remote: BTreeMap::new(),
+            results: Vec::new(),
         }
     }
 
@@ -48,6 +53,35 @@ impl FanOut {
         let copies = self.remote.entry((group, published.content));
         let (_, recipients) = copies.or_insert_with(|| (published.clone(), Vec::new()));
         recipients.push(to);
+    }
+
+    pub(super) fn note(&mut self, subscription: SubscriptionId, result: CopyResult) {
+        self.results.push((subscription, result));
+    }
+
+    /// Notes that a queue has taken its copy.
+    pub(crate) fn note_taken(&mut self, by: &Recipient) {
+        if by.is_last_resort {
+            self.note(by.subscription, CopyResult::DeadLettered);
+        } else if !by.queue.is_outbox() {
+            self.note(by.subscription, CopyResult::Delivered);
+        }
+    }
+
+    /// Reports the results of the current message.
+    pub(crate) fn report(
+        &mut self,
+        topic: &Arc<TopicKey>,
+        published: Option<FilterInput>,
+        context: &mut Context<'_>,
+    ) {
+        context
+            .events
+            .push(Event::FannedOut(Box::new(DeliveryReport {
+                topic: Arc::clone(topic),
+                published,
+                results: std::mem::take(&mut self.results),
+            })));
     }
 
     /// The ordinal from which the ids of the next copy are derived.
@@ -83,10 +117,14 @@ impl State {
             None => self.add_copy(published, &to, ordinal, context),
         };
         match offered {
-            Offered::Taken => {}
+            Offered::Taken => fan_out.note_taken(&to),
             Offered::PassedOn(group) => fan_out.add_remote(group, published, to),
             Offered::Rejected => {
-                return self.redirect_copy(published, &to, ordinal, fan_out, context);
+                let why = match self.partitions.find(&to.queue) {
+                    Ok(_) => Rejection::TooLarge,
+                    Err(_) => Rejection::NoQueue,
+                };
+                return self.redirect_copy(published, &to, why, ordinal, fan_out, context);
             }
         }
         true
@@ -97,22 +135,29 @@ impl State {
         &mut self,
         published: &Published,
         refused_by: &Recipient,
+        why: Rejection,
         ordinal: usize,
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> bool {
         let (topic, subscription) = (&published.topic, refused_by.subscription);
         let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
-        queue
-            .filter(|_| !refused_by.is_last_resort)
-            .is_some_and(|queue| {
-                let to = Recipient {
-                    queue: Arc::new(queue),
-                    is_last_resort: true,
-                    ..*refused_by
-                };
-                self.offer_copy(published, to, ordinal, fan_out, context)
-            })
+        if !refused_by.is_last_resort {
+            fan_out.note(
+                subscription,
+                CopyResult::Rejected(Arc::clone(&refused_by.queue), why),
+            );
+        }
+        let Some(queue) = queue.filter(|_| !refused_by.is_last_resort) else {
+            fan_out.note(subscription, CopyResult::Dropped);
+            return false;
+        };
+        let to = Recipient {
+            queue: Arc::new(queue),
+            is_last_resort: true,
+            ..*refused_by
+        };
+        self.offer_copy(published, to, ordinal, fan_out, context)
     }
 
     /// Offers a copy to the partition in this group.
@@ -157,7 +202,7 @@ impl State {
         let envelope_of = to.has_envelope.then_some(to.subscription);
         partition.take_copy(now, published, copy, envelope_of, rules)?;
         let visible = partition.messages.take_became_receivable();
-        context.report_published(&to.queue, copy.identity.id, visible);
+        context.report_published(&to.queue, copy.identity.id, published.id, visible);
         let delay = partition.attributes.delay;
         if delay > Seconds(0) {
             context.report_visible_at(&to.queue, clock.stamp_of(now + delay));

@@ -18,6 +18,7 @@ use crate::topics::command::{Part, Publication, TopicError};
 use crate::topics::fan_out::FanOut;
 use crate::topics::omission::Omission;
 use crate::topics::published::{Published, Recipient};
+use crate::topics::report::{CopyResult, FilterInput, Rejection};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
@@ -86,6 +87,7 @@ impl State {
             let view = View::of(&publication.message.content, self.cluster.rules);
             for (id, subscription) in &subscriptions {
                 if !view.is_wanted_by(subscription.filter.as_ref()) {
+                    fan_out.note(*id, CopyResult::Filtered);
                     continue;
                 }
                 let queue = &subscription.queue;
@@ -101,9 +103,11 @@ impl State {
                 if to.has_envelope || attributes <= MAX_ATTRIBUTES {
                     self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);
                 } else {
-                    self.redirect_copy(&versions[text], &to, ordinal, &mut fan_out, context);
+                    let why = Rejection::TooManyAttributes;
+                    self.redirect_copy(&versions[text], &to, why, ordinal, &mut fan_out, context);
                 }
             }
+            fan_out.report(&topic, Some(view.into_input()), context);
             self.send_copies(&mut fan_out, context);
             sent.push(Ok(accepted));
         }
@@ -272,6 +276,13 @@ impl View<'_> {
             rules,
             attributes: OnceCell::new(),
             body: OnceCell::new(),
+        }
+    }
+
+    fn into_input(self) -> FilterInput {
+        FilterInput {
+            attributes: self.attributes.into_inner(),
+            body: self.body.into_inner().flatten(),
         }
     }
 

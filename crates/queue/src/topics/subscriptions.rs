@@ -13,7 +13,8 @@ use crate::topics::endpoint::{Confirmation, Endpoint, HttpEndpoint, NewSubscribe
 use crate::topics::subscription::{Filter, FilterScope, Subscription};
 
 impl Topics {
-    pub(crate) fn subscriptions_to(
+    /// The subscriptions of a topic, whether they are confirmed or not.
+    pub fn subscriptions_to(
         &self,
         topic: &TopicKey,
     ) -> impl Iterator<Item = (SubscriptionId, &Arc<Subscription>)> {

@@ -9,6 +9,7 @@ mod matching_queues;
 mod pending_changes;
 mod receive_size;
 mod script_arguments;
+mod script_events;
 mod scripts;
 mod standard_model;
 mod standard_queues;

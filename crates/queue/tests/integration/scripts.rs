@@ -17,7 +17,7 @@ use std::fmt::{Display, Write};
 use datadriven::{TestCase, walk};
 use zonemq_queue::channels::{Acknowledgement, Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Command, Event, Outcome, Reply};
+use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, MoveTaskId, QueueKey};
 use zonemq_queue::ids::{MessageId, MessageKey};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
@@ -29,6 +29,7 @@ use crate::groups::Groups;
 use crate::script_arguments::{
     changes, cooldown, flag, message, messages, number, queue, text, topic_command,
 };
+use crate::script_events::print_event;
 
 #[test]
 fn scripted_commands_produce_the_recorded_output() {
@@ -466,24 +467,6 @@ fn print_each<T: Display, E: Display>(each: impl Iterator<Item = Result<T, E>>) 
         })
         .collect();
     lines.join("\n")
-}
-
-fn print_event(event: &Event) -> String {
-    match event {
-        Event::Visible { count, .. } => format!("{count} became visible"),
-        Event::VisibleAt { stamp, .. } => format!("next message visible at {} ms", stamp.0),
-        Event::QueueDeleted { queue } => format!("{} is gone", queue.name),
-        Event::QueueSpread { queue } => format!("{} is spread", queue.name),
-        Event::Published { queue, .. } => format!("{} got a message of a topic", queue.name),
-        Event::Moved(moved) => format!(
-            "a message moved from {} to {}",
-            moved.from.name, moved.to.name
-        ),
-        Event::Appended { to, end } => format!("item {end} for group {}", to.0),
-        Event::Deduplicated { queue } => format!("a duplicate for {} is dropped", queue.name),
-        Event::Dropped { queue } => format!("a message for {} is dropped", queue.name),
-        Event::ClockAdvanced => "the clock was advanced".to_owned(),
-    }
 }
 
 fn rules(step: &mut TestCase, name: &str) -> Option<RulesVersion> {

@@ -63,6 +63,8 @@ pub(crate) fn start(
     let mut command = server("node", folder, &log_file(folder, node), lifetime)?;
     command
         .arg("--enable-faults")
+        // `up` decides whether to show them.
+        .arg("--hints=on")
         .args(["--cluster", &cluster.name])
         .args(["--id", &node.id.to_string()])
         .arg("--data")

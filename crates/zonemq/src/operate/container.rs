@@ -32,11 +32,12 @@ const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
 
 /// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
 /// node, because a server for tests admits private networks as operators.
-const SETTINGS_FOR_TESTS: [&str; 20] = [
+const SETTINGS_FOR_TESTS: [&str; 21] = [
     "ZONEMQ_ACCOUNT",
     "ZONEMQ_AWS_COOLDOWNS",
     "ZONEMQ_CA",
     ENABLE_FAULTS,
+    "ZONEMQ_HINTS",
     "ZONEMQ_HOST_NAMES",
     "ZONEMQ_LEAVE_SLOW_ZONES",
     "ZONEMQ_LISTEN",
@@ -113,6 +114,7 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     }
     let (mut args, given) = node_args(&options)?;
     args.service.aws_cooldowns.get_or_insert(Switch::Off);
+    args.service.hints.get_or_insert(Switch::On);
     let file = test_server_file(&args.data);
     let stored = std::fs::read(&file).ok();
     let stored: Option<TestData> = stored.and_then(|text| serde_json::from_slice(&text).ok());

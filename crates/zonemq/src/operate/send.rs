@@ -120,16 +120,14 @@ pub(crate) async fn send(args: SendArgs) -> Result<(), Failure> {
         }
         None => None,
     };
-    message.push(parameter(
-        "QueueUrl",
-        &url.ok_or_else(|| missing("queue", name))?,
-    ));
+    let url = sqs.required(url, "queue", name).await?;
+    message.push(parameter("QueueUrl", &url));
     message.extend(
         args.delay
             .map(|seconds| parameter("DelaySeconds", &seconds)),
     );
     let id = sqs.call("SendMessage", &message, "MessageId").await?;
-    print_line!("{}", id.ok_or_else(|| missing("queue", name))?);
+    print_line!("{}", sqs.required(id, "queue", name).await?);
     Ok(())
 }
 
@@ -150,24 +148,16 @@ pub(crate) async fn publish(args: PublishArgs) -> Result<(), Failure> {
         }
         arn = sns.call("CreateTopic", &topic, "TopicArn").await?;
     }
-    message.push(parameter(
-        "TopicArn",
-        &arn.ok_or_else(|| missing("topic", name))?,
-    ));
+    let arn = sns.required(arn, "topic", name).await?;
+    message.push(parameter("TopicArn", &arn));
     message.extend(args.subject.map(|subject| parameter("Subject", &subject)));
     let id = sns.call("Publish", &message, "MessageId").await?;
-    print_line!("{}", id.ok_or_else(|| missing("topic", name))?);
+    print_line!("{}", sns.required(id, "topic", name).await?);
     Ok(())
 }
 
 fn is_fifo(name: &str) -> bool {
     name.strip_suffix(".fifo").is_some()
-}
-
-fn missing(kind: &str, name: &str) -> Failure {
-    Failure::Usage(format!(
-        "there is no {kind} {name}: add --create to create it"
-    ))
 }
 
 impl MessageArgs {
@@ -309,6 +299,36 @@ impl Service {
         } else {
             anyhow!(why).into()
         })
+    }
+
+    /// What a call has `found`, or the error for a missing queue or topic.
+    async fn required(
+        &self,
+        found: Option<String>,
+        kind: &str,
+        name: &str,
+    ) -> Result<String, Failure> {
+        if let Some(found) = found {
+            return Ok(found);
+        }
+        let url = format!(
+            "{}admin/near-match?{kind}={}",
+            self.url,
+            utf8_percent_encode(name, NON_ALPHANUMERIC)
+        );
+        // An earlier release has no such path.
+        let advice = self
+            .client
+            .get(&url)
+            .await
+            .ok()
+            .filter(|it| it.status.is_success() && !it.text.is_empty());
+        let advice = advice
+            .map(|it| format!(". {}", it.text))
+            .unwrap_or_default();
+        Err(Failure::Usage(format!(
+            "there is no {kind} {name}: add --create to create it{advice}"
+        )))
     }
 
     async fn find_topic(&self, name: &str) -> Result<Option<String>, Failure> {

@@ -119,6 +119,7 @@ impl SetupPlan {
                 None => self.progress_after_file(),
             },
             file,
+            ..Setup::default()
         }
     }
 

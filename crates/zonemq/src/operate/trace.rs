@@ -1,5 +1,6 @@
 //! `zonemq trace`: finds one message on all nodes, and shows what happened to it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ::http::StatusCode;
@@ -246,6 +247,10 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let message = traces.clone().find_map(|trace| trace.message.as_ref());
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
+    let copied = traces
+        .flat_map(|it| &it.life)
+        .filter(|it| it.event == "copied");
+    let subscribers: BTreeSet<&str> = copied.map(|it| it.queue.as_str()).collect();
     match message {
         Some(message) => format!(
             "On the disk of {on_disk} of {} nodes: {} bytes at byte {} of its entry.",
@@ -254,6 +259,10 @@ fn summary(nodes: &[NodeTrace]) -> String {
             message.log_offset
         ),
         None if is_on_its_way => "It waits for another queue group: see `zonemq status`.".to_owned(),
+        None if !subscribers.is_empty() => format!(
+            "Subscribers that got a copy: {}. Trace the id of a copy to see what became of it.",
+            Vec::from_iter(subscribers).join(", ")
+        ),
         None if has_copies => {
             "Each copy has its own id, which `zonemq peek` shows.".to_owned()
         }

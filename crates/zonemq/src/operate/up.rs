@@ -21,6 +21,7 @@ use crate::client::{chaos, status};
 use crate::failure::Failure;
 use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs};
+use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
 use crate::local::{parent_process, ports, router, stopped_nodes};
 use crate::operate::init_scripts::ScriptRunner;
@@ -29,7 +30,7 @@ use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::operate::{ca, ignored_input};
 use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::{GivenNames, ServiceArgs};
-use crate::options::{Auth, DataArgs};
+use crate::options::{Auth, DataArgs, Switch};
 use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
@@ -162,6 +163,11 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     } else {
         Lifetime::FollowsUp
     };
+    let shows_hints = args
+        .service
+        .hints
+        .map_or(!args.is_internal(), |it| it == Switch::On);
+    let _hints = shows_hints.then(|| HintPrinter::start(folder.clone()));
     let mut children = Children::start(&folder, &cluster, lifetime)?;
 
     let starting = async {

@@ -67,6 +67,11 @@ pub(crate) struct ServiceArgs {
     #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_AWS_COOLDOWNS")]
     #[serde(default)]
     pub(crate) aws_cooldowns: Option<Switch>,
+    /// Print a line when a message is dropped, or a request names a queue or topic that does not exist [default: on, but
+    /// `zonemq node` logs only dropped messages]
+    #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_HINTS")]
+    #[serde(skip)]
+    pub(crate) hints: Option<Switch>,
     /// Additional host name by which clients call the nodes. Nodes that listen on this machine only, and web pages of
     /// that host, need it
     #[arg(

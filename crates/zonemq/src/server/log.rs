@@ -6,10 +6,17 @@ use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
+use zonemq_node::HINT_TARGET;
 
 use super::args::LogFormat;
+use crate::options::Switch;
 
-pub(super) fn start(format: LogFormat) {
+pub(super) fn start(format: LogFormat, hints: Option<Switch>) {
+    // The option holds whatever the level is: that variable may be meant for the application under test.
+    let hints = hints.map(|it| match it {
+        Switch::On => (HINT_TARGET, LevelFilter::WARN),
+        Switch::Off => (HINT_TARGET, LevelFilter::OFF),
+    });
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let lines = match format {
         LogFormat::Text => lines
@@ -19,7 +26,7 @@ pub(super) fn start(format: LogFormat) {
     };
     tracing_subscriber::registry()
         .with(lines)
-        .with(log_levels())
+        .with(log_levels().with_targets(hints))
         .init();
 }
 

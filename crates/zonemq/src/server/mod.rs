@@ -39,7 +39,7 @@ use zonemq_node::StartError;
 use zonemq_node::TopicSignatures;
 use zonemq_node::ZoneRisk;
 use zonemq_node::zone_risk;
-use zonemq_node::{ActiveFaults, Marking, Member};
+use zonemq_node::{ActiveFaults, Marking, Member, Setup};
 use zonemq_world::AnyWorld;
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
@@ -70,7 +70,7 @@ struct Keys {
 }
 
 pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
-    log::start(args.log_format);
+    log::start(args.log_format, args.service.hints);
     let world = RealWorld::new();
     let held = match args.join {
         // Joining writes to the folder immediately, so it must be locked first.
@@ -281,7 +281,10 @@ fn config(
         } else {
             PlainHttp::Taken
         },
-        setup: args.setup.clone().unwrap_or_default(),
+        setup: Setup {
+            gives_hints: args.service.hints == Some(Switch::On),
+            ..args.setup.clone().unwrap_or_default()
+        },
         faults: None,
     }
 }

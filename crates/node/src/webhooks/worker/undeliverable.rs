@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use zonemq_queue::command::{Command, CommandError, Notified, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::{Content, ContentLocation, MessageAttributes, NewMessage};
+use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 
 use super::{DeliverySettings, RESPONSE_TIMEOUT, Worker};
@@ -61,7 +62,7 @@ impl Worker {
         settings: &DeliverySettings,
     ) -> Option<bool> {
         if settings.subscriber.dead_letter_queue.is_none() {
-            self.node.dropped_messages.inc();
+            self.count(&CopyResult::Dropped);
             return Some(true);
         }
         let read = self
@@ -90,7 +91,7 @@ impl Worker {
         settings: &DeliverySettings,
     ) -> Result<bool, Unavailable> {
         let Some(queue) = &settings.subscriber.dead_letter_queue else {
-            self.node.dropped_messages.inc();
+            self.count(&CopyResult::Dropped);
             return Ok(true);
         };
         let command = Command::SendMessages {
@@ -107,13 +108,16 @@ impl Worker {
             Err(error) => Some(error),
         };
         match refused {
-            None => Ok(true),
+            None => {
+                self.count(&CopyResult::DeadLettered);
+                Ok(true)
+            }
             Some(
                 error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. }),
             ) => {
                 let why = format!("its dead-letter queue rejects it: {error}");
                 self.log_failure(&settings.server, "has lost a message", &why);
-                self.node.dropped_messages.inc();
+                self.count(&CopyResult::Dropped);
                 Ok(true)
             }
             // A full disk, for example.

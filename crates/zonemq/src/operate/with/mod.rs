@@ -22,7 +22,7 @@ use crate::operate::queue_file::CheckedFile;
 use crate::operate::setup::SetupArgs;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::public_url;
-use crate::options::{Tls, queue_groups, zone};
+use crate::options::{Switch, Tls, queue_groups, zone};
 use crate::terminal::output::print_error;
 
 const ABOUT_THE_COMMAND: &str = "\
@@ -73,6 +73,9 @@ pub(crate) struct WithArgs {
     /// File with the KMS keys that queues and topics may name, as for `zonemq node`
     #[arg(long, value_name = "FILE")]
     kms_keys: Option<PathBuf>,
+    /// Print a line when a message is dropped, or a request names a queue or topic that does not exist [default: on]
+    #[arg(long, value_name = "ON|OFF", env = "ZONEMQ_HINTS")]
+    hints: Option<Switch>,
     #[command(flatten)]
     other_services: OtherServicesArgs,
     /// Run the command once for each thing that AWS is allowed to do, and report which of them make it fail. With one
@@ -99,7 +102,12 @@ impl WithArgs {
 
     /// The options of `up` apart from the size of the cluster, and the queue file, which must outlive the cluster.
     pub(crate) fn options_of_up(&self) -> Result<(Vec<OsString>, Option<CheckedFile>), Failure> {
-        let mut up: Vec<OsString> = Vec::new();
+        let hints = if self.hints == Some(Switch::Off) {
+            "--hints=off"
+        } else {
+            "--hints=on"
+        };
+        let mut up: Vec<OsString> = vec![hints.into()];
         // Errors in the file should be reported here, not as a failed start of the cluster.
         let queues = self.setup.queues.as_deref().map(CheckedFile::of);
         let queues = queues.transpose()?;

@@ -1,0 +1,144 @@
+//! The names of all queues and topics, and which of them a client has meant by one that does not exist.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use zonemq_queue::ids::{QueueKey, TopicKey};
+
+use super::group_queries::{GroupQuery, Replicas};
+use crate::mistakes::Named;
+use crate::routing::router::Router;
+
+/// An error does not wait longer for its advice.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
+/// Names of at least so many letters may differ in two of them, and shorter ones in one.
+const LONG_NAME: usize = 10;
+/// Any two shorter names are close.
+const SHORTEST_NAME: usize = 4;
+
+/// The queues and topics of some groups, including all that were created before this call.
+pub(crate) async fn names_in(
+    router: &Router,
+    replicas: Replicas,
+) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
+    let (mut queues, mut topics) = (Vec::new(), Vec::new());
+    for replica in replicas {
+        let current = router.until_current(&replica).await;
+        current.map_err(|unavailable| unavailable.to_string())?;
+        replica.group.read(|state| {
+            queues.extend(
+                state
+                    .queue_keys()
+                    .filter(|key| !key.is_outbox() && !state.is_guest(key))
+                    .cloned(),
+            );
+            topics.extend(state.topics().iter().map(|(key, _)| key.clone()));
+        });
+    }
+    Ok((queues, topics))
+}
+
+/// The nearest of the queues or topics whose groups answer. That is the wanted one, if it exists and is not `except`.
+pub(crate) async fn nearest(
+    router: &Router,
+    wanted: &Named,
+    except: Option<&Named>,
+) -> Option<Named> {
+    let parts = GroupQuery::Names.ask_all(router, |replicas| names_in(router, replicas));
+    let parts = timeout(SEARCH_TIMEOUT, parts).await.ok()?;
+    let parts = parts.iter().flatten().flatten();
+    nearest_of(
+        wanted,
+        parts.flat_map(|(queues, topics)| {
+            queues
+                .iter()
+                .map(Named::queue)
+                .chain(topics.iter().map(Named::topic))
+                .filter(|it| Some(it) != except)
+        }),
+    )
+}
+
+/// A question that names the near match of a missing queue or topic, if there is one.
+pub(crate) async fn advice(router: &Router, wanted: &Named) -> Option<String> {
+    did_you_mean(wanted, &nearest(router, wanted, None).await?)
+}
+
+/// `None` if both are the same.
+pub(crate) fn did_you_mean(wanted: &Named, found: &Named) -> Option<String> {
+    let differences = [
+        ("in", &found.region, &wanted.region),
+        ("of account", &found.account, &wanted.account),
+    ];
+    let differences = differences
+        .into_iter()
+        .filter(|(_, found, wanted)| found != wanted);
+    let place: Vec<_> = differences
+        .map(|(word, found, wanted)| format!(" {word} {found} (not {wanted})"))
+        .collect();
+    (wanted != found).then(|| format!("Did you mean {}{}?", found.name, place.concat()))
+}
+
+fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named> {
+    let spelling = letters(&wanted.name);
+    let rated = all.filter(|it| it.kind == wanted.kind).filter_map(|it| {
+        let typos = typos(&spelling, &letters(&it.name))?;
+        Some((
+            typos,
+            it.name != wanted.name,
+            it.account != wanted.account,
+            it.region != wanted.region,
+            it,
+        ))
+    });
+    rated.min().map(|(.., nearest)| nearest)
+}
+
+/// A name without its case, its punctuation and the suffix of FIFO queues.
+fn letters(name: &str) -> String {
+    name.trim_end_matches(".fifo")
+        .replace(['-', '_', '.'], "")
+        .to_ascii_lowercase()
+}
+
+/// The number of typos between two names, if it is small. Names with different numbers are meant to differ.
+fn typos(one: &str, other: &str) -> Option<usize> {
+    let allowed = match one.len().max(other.len()) {
+        ..SHORTEST_NAME => 0,
+        SHORTEST_NAME..LONG_NAME => 1,
+        _ => 2,
+    };
+    let [digits, other_digits] = [one, other].map(|it| it.bytes().filter(u8::is_ascii_digit));
+    let is_candidate = one.len().abs_diff(other.len()) <= allowed && digits.eq(other_digits);
+    is_candidate
+        .then(|| strsim::osa_distance(one, other))
+        .filter(|it| *it <= allowed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn near_match_is_another_spelling_or_place_but_no_related_name() {
+        let all = ["orders", "order-events.fifo", "worker-1", "a"]
+            .map(|it| Named::new("queue", ["1", "r", it]));
+        for (wanted, meant) in [
+            (["1", "r", "ordres"], Some("orders")),
+            (["1", "r", "OrderEvents"], Some("order-events.fifo")),
+            (["1", "s", "orders"], Some("orders in r (not s)")),
+            (["2", "r", "a"], Some("a of account 1 (not 2)")),
+            (["1", "r", "orders-dlq"], None),
+            (["1", "r", "worker-2"], None),
+            (["1", "r", "b"], None),
+            (["1", "r", "orders"], None),
+        ] {
+            let wanted = Named::new("queue", wanted);
+            let found = nearest_of(&wanted, all.iter().cloned());
+            assert_eq!(
+                found.and_then(|it| did_you_mean(&wanted, &it)),
+                meant.map(|it| format!("Did you mean {it}?"))
+            );
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! Counts what topics have published while this node led, and what has become of it in each subscription.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde::Serialize;
+use zonemq_queue::command::{Command, Event};
+use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
+use zonemq_queue::time::Millis;
+use zonemq_queue::topics::Topics;
+use zonemq_queue::topics::command::TopicCommand;
+use zonemq_queue::topics::omission::Omission;
+use zonemq_queue::topics::report::{CopyResult, Rejection};
+use zonemq_queue::topics::subscription::Filter;
+
+use crate::mistakes::{Mistake, Mistakes};
+
+/// A rate is the mean of so many whole seconds, like the rates of queues.
+const RATE_SECONDS: u32 = 10;
+/// Explaining a filter costs more than evaluating it. So that is done once a second, and for so many filters of an entry.
+const EXPLAINED_PER_ENTRY: usize = 50;
+
+/// The counts of the topics in one group.
+#[derive(Debug, Default)]
+pub(crate) struct TopicCounts(Mutex<BTreeMap<Arc<TopicKey>, TopicTraffic>>);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TopicTraffic {
+    pub(crate) published: Rate,
+    /// To all subscriptions.
+    pub(crate) delivered: Rate,
+    pub(crate) subscriptions: BTreeMap<SubscriptionId, SubscriptionTraffic>,
+}
+
+/// A count that knows its last seconds.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rate {
+    pub(crate) total: u64,
+    /// Each second with its count.
+    recent: Vec<(u64, u32)>,
+}
+
+impl Rate {
+    fn add_one(&mut self, now: Millis) {
+        self.total += 1;
+        let second = now.as_seconds();
+        match self.recent.last_mut() {
+            Some((last, count)) if *last >= second => *count += 1,
+            _ => {
+                self.recent
+                    .retain(|(at, _)| at + u64::from(RATE_SECONDS) >= second);
+                self.recent.push((second, 1));
+            }
+        }
+    }
+
+    pub(crate) fn per_second(&self, now: Millis) -> f64 {
+        let seconds = now.as_seconds().saturating_sub(RATE_SECONDS.into())..now.as_seconds();
+        let counts = self.recent.iter().filter(|(at, _)| seconds.contains(at));
+        counts.fold(0.0, |sum, (_, count)| sum + f64::from(*count)) / f64::from(RATE_SECONDS)
+    }
+}
+
+/// The messages of a subscription by their result. Stable: tools read it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct CopyCounts {
+    pub(crate) delivered: u64,
+    pub(crate) filtered: u64,
+    pub(crate) dead_lettered: u64,
+    pub(crate) dropped: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SubscriptionTraffic {
+    pub(crate) counts: CopyCounts,
+    /// The last failure since the last delivery.
+    failure: Option<Failure>,
+    /// Why a filter has rejected a recent message, and when.
+    omission: Option<(Omission, Filter, Millis)>,
+    is_filtered_since_delivery: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Failure {
+    Queue(Arc<QueueKey>, Rejection),
+    Endpoint(String),
+}
+
+impl SubscriptionTraffic {
+    /// Why the subscription does not get its messages, and whether that needs attention. It names no value of a message.
+    /// What was repaired meanwhile, by another filter or by creating the queue, needs none.
+    pub(crate) fn reason(
+        &self,
+        filter: Option<&Filter>,
+        has_queue: bool,
+    ) -> Option<(String, bool)> {
+        let omission = self
+            .omission
+            .as_ref()
+            .filter(|(_, by, _)| self.is_filtered_since_delivery && filter == Some(by));
+        let omission = omission.map(|(why, ..)| (why.to_string(), why.is_of_form()));
+        let failure = self.failure.as_ref().map(|failure| match failure {
+            Failure::Queue(queue, Rejection::NoQueue) if has_queue => {
+                (format!("the queue {} did not exist yet", queue.name), false)
+            }
+            Failure::Queue(queue, why) => (format!("the queue {} {why}", queue.arn()), true),
+            Failure::Endpoint(why) => {
+                (format!("the endpoint has not taken a message: {why}"), true)
+            }
+        });
+        // Among equals, the omission wins, since it keeps messages from getting any further.
+        failure
+            .into_iter()
+            .chain(omission)
+            .max_by_key(|(_, needs_attention)| *needs_attention)
+    }
+}
+
+impl TopicTraffic {
+    fn add(
+        &mut self,
+        id: SubscriptionId,
+        result: &CopyResult,
+        now: Millis,
+    ) -> &mut SubscriptionTraffic {
+        let it = self.subscriptions.entry(id).or_default();
+        match result {
+            CopyResult::Delivered => {
+                self.delivered.add_one(now);
+                it.counts.delivered += 1;
+                (it.failure, it.is_filtered_since_delivery) = (None, false);
+            }
+            CopyResult::Filtered => {
+                it.counts.filtered += 1;
+                it.is_filtered_since_delivery = true;
+            }
+            CopyResult::Rejected(queue, why) => {
+                it.failure = Some(Failure::Queue(queue.clone(), *why));
+                it.is_filtered_since_delivery = false;
+            }
+            CopyResult::DeadLettered => it.counts.dead_lettered += 1,
+            CopyResult::Dropped => it.counts.dropped += 1,
+        }
+        it
+    }
+}
+
+impl TopicCounts {
+    /// Counts the events of an entry, and notes the dropped messages as mistakes.
+    pub(super) fn count(
+        &self,
+        events: &[Event],
+        now: Millis,
+        filter_of: impl Fn(&TopicKey, SubscriptionId) -> Option<Filter>,
+        mistakes: &Mistakes,
+    ) {
+        let mut explained = 0;
+        for event in events {
+            let Event::FannedOut(report) = event else {
+                continue;
+            };
+            let mut all = self.0.lock();
+            let traffic = all.entry(report.topic.clone()).or_default();
+            if report.published.is_some() {
+                traffic.published.add_one(now);
+            }
+            for (id, result) in &report.results {
+                let it = traffic.add(*id, result, now);
+                if let (CopyResult::Dropped, Some(Failure::Queue(queue, why))) =
+                    (result, &it.failure)
+                {
+                    mistakes.note(Mistake::Dropped(report.topic.clone(), queue.clone(), *why));
+                } else if let (CopyResult::Filtered, Some(input)) = (result, &report.published)
+                    && it.omission.as_ref().is_none_or(|(.., at)| {
+                        explained < EXPLAINED_PER_ENTRY && at.as_seconds() < now.as_seconds()
+                    })
+                {
+                    explained += 1;
+                    it.omission = filter_of(&report.topic, *id)
+                        .map(|filter| (input.omission_by(&filter), filter, now));
+                }
+            }
+        }
+    }
+
+    /// Counts a message that has left the queue of an HTTP endpoint.
+    pub(crate) fn count_for_endpoint(
+        &self,
+        topic: &Arc<TopicKey>,
+        id: SubscriptionId,
+        result: &CopyResult,
+        now: Millis,
+    ) {
+        self.0
+            .lock()
+            .entry(topic.clone())
+            .or_default()
+            .add(id, result, now);
+    }
+
+    /// Notes why a call of an HTTP endpoint has failed.
+    pub(crate) fn note_failed_call(&self, topic: &Arc<TopicKey>, id: SubscriptionId, why: String) {
+        let mut all = self.0.lock();
+        let subscriptions = &mut all.entry(topic.clone()).or_default().subscriptions;
+        subscriptions.entry(id).or_default().failure = Some(Failure::Endpoint(why));
+    }
+
+    pub(crate) fn of(&self, topic: &TopicKey) -> TopicTraffic {
+        self.0.lock().get(topic).cloned().unwrap_or_default()
+    }
+
+    /// Reads the counts of each topic that has any.
+    pub(crate) fn for_each(&self, mut read: impl FnMut(&Arc<TopicKey>, &TopicTraffic)) {
+        self.0.lock().iter().for_each(|(key, it)| read(key, it));
+    }
+
+    /// A topic may be created again before [`Self::retain`] has missed it.
+    pub(super) fn forget_if_deleted_by(&self, command: &Command) {
+        if let Command::Topic(command) = command
+            && let TopicCommand::Delete { topic } = &**command
+        {
+            self.0.lock().remove(topic);
+        }
+    }
+
+    /// Forgets deleted topics and subscriptions.
+    pub(super) fn retain(&self, existing: impl FnOnce() -> Topics) {
+        let mut all = self.0.lock();
+        // Read under the lock, so that it has all that was counted.
+        let existing = existing();
+        all.retain(|key, traffic| {
+            let ids: BTreeSet<_> = existing.subscriptions_to(key).map(|(id, _)| id).collect();
+            traffic.subscriptions.retain(|id, _| ids.contains(id));
+            existing.get(key).is_some()
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use zonemq_queue::testing::queue_key;
+
+    use super::*;
+
+    #[test]
+    fn rate_is_that_of_the_last_ten_whole_seconds() {
+        let mut rate = Rate::default();
+        for tenth in 0..305 {
+            rate.add_one(Millis(tenth * 100));
+        }
+        let rates = [30_500, 36_000, 41_000].map(|at| rate.per_second(Millis(at)).to_string());
+        assert_eq!((rate.total, rates.join(" ")), (305, "10 4.5 0".to_owned()));
+    }
+
+    #[test]
+    fn failure_needs_attention_until_the_next_delivery_or_a_repair() {
+        let mut traffic = TopicTraffic::default();
+        let rejected = CopyResult::Rejected(Arc::new(queue_key("q")), Rejection::NoQueue);
+        let repaired = traffic
+            .add(SubscriptionId(1), &rejected, Millis(0))
+            .reason(None, true);
+        assert_eq!(
+            repaired,
+            Some(("the queue q did not exist yet".to_owned(), false))
+        );
+        let results = [
+            rejected,
+            CopyResult::Dropped,
+            CopyResult::Filtered,
+            CopyResult::Delivered,
+        ];
+        let reasons = results.map(|it| {
+            traffic
+                .add(SubscriptionId(1), &it, Millis(0))
+                .reason(None, false)
+        });
+        assert_eq!(
+            reasons.map(|it| it.is_some_and(|it| it.1)),
+            [true, true, true, false]
+        );
+    }
+}

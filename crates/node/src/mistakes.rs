@@ -1,0 +1,301 @@
+//! Collects the mistakes of clients that responses do not show, or do not explain: dropped messages, and names that do not
+//! exist. Each is passed on once, and at a bounded rate, to `setup/hints.rs`, which writes it to the log.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
+use zonemq_queue::topics::report::Rejection;
+
+/// The target of the log lines about mistakes.
+pub const HINT_TARGET: &str = "zonemq::hint";
+/// So many lines of one kind can follow each other, and then one after each pause.
+const LINES: (u32, Duration) = (10, Duration::from_mins(1));
+/// The same for the searches that decide whether a failed `GetQueueUrl` is a mistake.
+const LOOKUPS: (u32, Duration) = (100, Duration::from_secs(2));
+/// Without hints, the log is that of a server which runs for months, and it repeats that messages are dropped.
+const DROPS_REPEAT: Duration = Duration::from_mins(10);
+/// The most mistakes of one kind that are remembered, and that wait for the log.
+const MAX_MISTAKES: usize = 1_000;
+/// No valid name is longer.
+const MAX_CHARACTERS: usize = 256;
+
+/// A queue or topic as a client has named it, in a form that is safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Named {
+    /// `queue` or `topic`.
+    pub(crate) kind: &'static str,
+    pub(crate) account: String,
+    pub(crate) region: String,
+    pub(crate) name: String,
+}
+
+impl Named {
+    pub(crate) fn new(kind: &'static str, parts: [&str; 3]) -> Named {
+        let printable = |text: &str| text.escape_debug().take(MAX_CHARACTERS).collect();
+        let [account, region, name] = parts.map(printable);
+        Named {
+            kind,
+            account,
+            region,
+            name,
+        }
+    }
+
+    pub(crate) fn queue(key: &QueueKey) -> Named {
+        Named::new("queue", [&key.account, &key.region, &key.name])
+    }
+
+    pub(crate) fn topic(key: &TopicKey) -> Named {
+        Named::new("topic", [&key.account, &key.region, &key.name])
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Mistake {
+    /// A request has failed, because this does not exist.
+    Missing(Named),
+    /// `GetQueueUrl` has failed, as it does for every client that creates its queues on demand.
+    Lookup(Named),
+    /// A message of a topic is dropped, because a queue has rejected it.
+    Dropped(Arc<TopicKey>, Arc<QueueKey>, Rejection),
+    /// A message of a topic is dropped, because an HTTP endpoint has not taken it.
+    Undelivered(Arc<TopicKey>, SubscriptionId),
+    /// A message is dropped on its way back from this queue in another group.
+    NotReturned(Arc<QueueKey>),
+    /// Any other one, as a whole sentence.
+    Other(&'static str),
+}
+
+/// Admits each mistake once, at a bounded rate.
+#[derive(Debug)]
+struct Limiter {
+    rate: (u32, Duration),
+    repeat_after: Duration,
+    /// When the admitted mistakes would have ended, with a pause after each.
+    busy_until: Instant,
+    seen: BTreeMap<Mistake, Instant>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Admission {
+    New,
+    Known,
+    TooMany,
+}
+
+impl Limiter {
+    fn new(rate: (u32, Duration), repeat_after: Duration) -> Limiter {
+        Limiter {
+            rate,
+            repeat_after,
+            busy_until: Instant::now(),
+            seen: BTreeMap::new(),
+        }
+    }
+
+    fn check(&self, mistake: &Mistake) -> Admission {
+        let (now, (burst, pause)) = (Instant::now(), self.rate);
+        if self
+            .seen
+            .get(mistake)
+            .is_some_and(|at| now - *at < self.repeat_after)
+        {
+            Admission::Known
+        } else if self.busy_until - now > pause * (burst - 1) {
+            Admission::TooMany
+        } else {
+            Admission::New
+        }
+    }
+
+    fn admit(&mut self, mistake: &Mistake) -> Admission {
+        let admission = self.check(mistake);
+        if admission == Admission::New {
+            if self.seen.len() == MAX_MISTAKES {
+                self.seen.clear();
+            }
+            let now = Instant::now();
+            self.seen.insert(mistake.clone(), now);
+            self.busy_until = self.busy_until.max(now) + self.rate.1;
+        }
+        admission
+    }
+}
+
+/// The mistakes that one node has seen.
+#[derive(Debug)]
+pub(crate) struct Mistakes {
+    /// Otherwise, only dropped messages count.
+    gives_hints: bool,
+    state: Mutex<State>,
+    has_waiting: Notify,
+}
+
+#[derive(Debug)]
+struct State {
+    /// Separate, so that many wrong names hide no lost message.
+    drops: Limiter,
+    requests: Limiter,
+    lookups: Limiter,
+    has_left_out: bool,
+    /// Each with the operation that has made it.
+    waiting: VecDeque<(Mistake, &'static str)>,
+}
+
+impl Mistakes {
+    pub(crate) fn new(gives_hints: bool) -> Mistakes {
+        let state = State {
+            drops: Limiter::new(
+                LINES,
+                if gives_hints {
+                    Duration::MAX
+                } else {
+                    DROPS_REPEAT
+                },
+            ),
+            requests: Limiter::new(LINES, Duration::MAX),
+            // A near match may be created later.
+            lookups: Limiter::new(LOOKUPS, 5 * LOOKUPS.1),
+            has_left_out: false,
+            waiting: VecDeque::new(),
+        };
+        Mistakes {
+            gives_hints,
+            state: Mutex::new(state),
+            has_waiting: Notify::new(),
+        }
+    }
+
+    /// Notes a request for something that does not exist. Clients delete without looking first.
+    pub(crate) fn note_missing(&self, operation: &'static str, named: Named) {
+        match operation {
+            "GetQueueUrl" => self.note_in(operation, Mistake::Lookup(named)),
+            _ if operation.starts_with("Delete") || operation == "Unsubscribe" => {}
+            _ => self.note_in(operation, Mistake::Missing(named)),
+        }
+    }
+
+    pub(crate) fn note(&self, mistake: Mistake) {
+        self.note_in("", mistake);
+    }
+
+    /// Notes that a client creates a queue, so that it was right to ask for it first.
+    pub(crate) fn note_creation(&self, queue: &QueueKey) {
+        let lookup = Mistake::Lookup(Named::queue(queue));
+        self.state.lock().lookups.seen.remove(&lookup);
+    }
+
+    /// Whether a creation has followed a recent lookup.
+    pub(crate) fn was_created(&self, queue: &Named) -> bool {
+        let lookup = Mistake::Lookup(queue.clone());
+        !self.state.lock().lookups.seen.contains_key(&lookup)
+    }
+
+    /// Whether a lookup that has a near match gets a line.
+    pub(crate) fn admit_lookup(&self, named: Named) -> bool {
+        self.state.lock().requests.admit(&Mistake::Missing(named)) == Admission::New
+    }
+
+    fn note_in(&self, operation: &'static str, mistake: Mistake) {
+        let mut state = self.state.lock();
+        let admission = match &mistake {
+            Mistake::Dropped(..) | Mistake::Undelivered(..) | Mistake::NotReturned(_) => {
+                state.drops.admit(&mistake)
+            }
+            _ if !self.gives_hints => return,
+            Mistake::Missing(_) | Mistake::Other(_) => state.requests.admit(&mistake),
+            Mistake::Lookup(named) => {
+                let may_get_line =
+                    state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;
+                if !may_get_line || state.lookups.admit(&mistake) != Admission::New {
+                    return;
+                }
+                Admission::New
+            }
+        };
+        let told = match admission {
+            Admission::New => mistake,
+            Admission::TooMany if !std::mem::replace(&mut state.has_left_out, true) => {
+                Mistake::Other("there are more mistakes, of which only one a minute is shown")
+            }
+            Admission::Known | Admission::TooMany => return,
+        };
+        if state.waiting.len() < MAX_MISTAKES {
+            state.waiting.push_back((told, operation));
+            self.has_waiting.notify_one();
+        }
+    }
+
+    /// Waits for the next mistake, and returns it with its operation.
+    pub(crate) async fn next(&self) -> (Mistake, &'static str) {
+        loop {
+            if let Some(next) = self.state.lock().waiting.pop_front() {
+                return next;
+            }
+            self.has_waiting.notified().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+    use zonemq_queue::testing::queue_key;
+
+    use super::*;
+
+    fn lines(
+        mistakes: &Mistakes,
+        operation: &'static str,
+        names: impl IntoIterator<Item = u32>,
+    ) -> usize {
+        for name in names {
+            mistakes.note_missing(operation, Named::queue(&queue_key(&name.to_string())));
+        }
+        mistakes.state.lock().waiting.drain(..).count()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_mistake_is_told_once_and_many_are_told_at_a_bounded_rate() {
+        let mistakes = Mistakes::new(true);
+        assert_eq!(lines(&mistakes, "DeleteQueue", [0]), 0);
+        assert_eq!(lines(&mistakes, "SendMessage", [0; 100]), 1);
+        assert_eq!(lines(&mistakes, "ReceiveMessage", 0..10_000), 10);
+        assert_eq!(lines(&mistakes, "GetQueueUrl", 0..10_000), 0);
+        advance(LINES.1).await;
+        assert_eq!(lines(&mistakes, "SendMessage", 0..10_000), 1);
+        assert_eq!(mistakes.state.lock().requests.seen.len(), 11);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn node_without_hints_tells_only_of_dropped_messages_and_repeats_that() {
+        let mistakes = Mistakes::new(false);
+        for expected in [1, 0, 1] {
+            mistakes.note(Mistake::NotReturned(Arc::new(queue_key("q"))));
+            assert_eq!(lines(&mistakes, "SendMessage", [0]), expected);
+            advance(DROPS_REPEAT / 2).await;
+        }
+    }
+
+    #[test]
+    fn name_cannot_control_a_terminal_or_begin_another_line() {
+        assert_eq!(
+            Named::queue(&queue_key("a\n\u{1b}[2J\u{202e}")).name,
+            r"a\n\u{1b}[2J\u{202e}"
+        );
+    }
+
+    #[test]
+    fn asking_for_a_queue_and_then_creating_it_is_no_mistake() {
+        let mistakes = Mistakes::new(true);
+        assert_eq!(lines(&mistakes, "GetQueueUrl", [0, 1]), 2);
+        mistakes.note_creation(&queue_key("0"));
+        let was_created = |name| mistakes.was_created(&Named::queue(&queue_key(name)));
+        assert_eq!(["0", "1"].map(was_created), [true, false]);
+    }
+}

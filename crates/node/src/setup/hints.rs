@@ -1,0 +1,107 @@
+//! Writes the [mistakes](crate::mistakes) of clients to the log, each with the name that may have been meant. No request
+//! waits for that search.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use zonemq_queue::topics::report::Rejection;
+
+use crate::cluster_query::names::{did_you_mean, nearest};
+use crate::mistakes::{HINT_TARGET, Mistake, Mistakes, Named};
+use crate::routing::router::Router;
+
+/// A client that creates a queue so soon after asking for it has not misspelt it.
+const TIME_TO_CREATE: Duration = Duration::from_millis(500);
+
+/// The line about a failed `GetQueueUrl`. It is written when this is dropped, and so also if the node stops first.
+struct HeldLine<'a> {
+    until: Instant,
+    queue: Named,
+    line: String,
+    /// The same name exists in another region or account. Creating the queue does not mend that mistake, but hides it.
+    exists_elsewhere: bool,
+    mistakes: &'a Mistakes,
+}
+
+impl Drop for HeldLine<'_> {
+    fn drop(&mut self) {
+        let is_mistake = self.exists_elsewhere || !self.mistakes.was_created(&self.queue);
+        if is_mistake && self.mistakes.admit_lookup(self.queue.clone()) {
+            tracing::warn!(target: HINT_TARGET, "{}", self.line);
+        }
+    }
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn run(router: Router) {
+    let mistakes = router.groups.of_cluster().mistakes.clone();
+    let mut held = VecDeque::<HeldLine<'_>>::new();
+    loop {
+        let due = held.front().map(|it| it.until);
+        let (mistake, operation) = tokio::select! {
+            biased;
+            () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {
+                held.pop_front();
+                continue;
+            }
+            next = mistakes.next() => next,
+        };
+        let wanted = match &mistake {
+            Mistake::Missing(named) | Mistake::Lookup(named) => Some(named.clone()),
+            Mistake::Dropped(_, queue, _) => Some(Named::queue(queue)),
+            _ => None,
+        };
+        // The client may have created the queue before the search reaches its group.
+        let except = wanted
+            .as_ref()
+            .filter(|_| matches!(mistake, Mistake::Lookup(_)));
+        let found = match &wanted {
+            Some(wanted) => nearest(&router, wanted, except).await,
+            None => None,
+        };
+        let advice = wanted.and_then(|it| did_you_mean(&it, found.as_ref()?));
+        let sentence = describe(&mistake, operation, advice.is_some());
+        match (mistake, advice) {
+            (Mistake::Lookup(_), None) => {}
+            (Mistake::Lookup(queue), Some(advice)) => held.push_back(HeldLine {
+                until: Instant::now() + TIME_TO_CREATE,
+                exists_elsewhere: found.is_some_and(|it| it.name == queue.name),
+                queue,
+                line: format!("{sentence}. {advice}"),
+                mistakes: &mistakes,
+            }),
+            (_, Some(advice)) => tracing::warn!(target: HINT_TARGET, "{sentence}. {advice}"),
+            (_, None) => tracing::warn!(target: HINT_TARGET, "{sentence}"),
+        }
+    }
+}
+
+fn describe(mistake: &Mistake, operation: &str, has_near_match: bool) -> String {
+    match mistake {
+        Mistake::Missing(named) | Mistake::Lookup(named) => {
+            let Named { kind, name, .. } = named;
+            format!("{operation} failed: the {kind} {name} does not exist")
+        }
+        Mistake::Dropped(topic, queue, why) => {
+            let queue = Named::queue(queue);
+            let why = match why {
+                Rejection::Unknown if has_near_match => Rejection::NoQueue,
+                _ => *why,
+            };
+            format!(
+                "a message of the topic {} is dropped: the subscribed queue {} {why}",
+                topic.name, queue.name
+            )
+        }
+        Mistake::Undelivered(topic, id) => format!(
+            "a message of the topic {} is dropped: the HTTP endpoint of the subscription {id} has not taken it",
+            topic.name
+        ),
+        Mistake::NotReturned(queue) => format!(
+            "a message is dropped: the queue {} has not taken it, and its source was purged or deleted meanwhile",
+            Named::queue(queue).name
+        ),
+        Mistake::Other(sentence) => (*sentence).to_owned(),
+    }
+}
