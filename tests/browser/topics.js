@@ -62,6 +62,42 @@ describe("topics", () => {
     await cluster.close(page, 404);
   });
 
+  test("an edited dead letter of a topic reaches its consumer in the envelope of the original", async () => {
+    const [QueueUrl] = await cluster.withDeadLetters("letters", []);
+    await sns(cluster, "CreateTopic", { Name: "post" });
+    await sns(cluster, "Subscribe", {
+      TopicArn: "arn:aws:sns:us-east-1:000000000000:post",
+      Protocol: "sqs",
+      Endpoint: "arn:aws:sqs:us-east-1:000000000000:letters",
+    });
+    cluster.zonemq("publish", "post", "wrong", "--subject", "s", "--attribute", "n:Number=1");
+    const receive = async () =>
+      (await cluster.sqs("ReceiveMessage", { QueueUrl, VisibilityTimeout: 0 })).Messages?.[0];
+    const unsigned = (body) => ({
+      ...JSON.parse(body),
+      Signature: "",
+      SigningCertURL: "",
+      UnsubscribeURL: "",
+    });
+    const original = await receive();
+    await receive();
+    const [peeked] = JSON.parse(
+      cluster.zonemq("peek", "letters-dlq", "--envelope", "--json"),
+    ).messages;
+    assert.deepEqual(unsigned(peeked.envelope), unsigned(original.Body));
+
+    const page = await cluster.open(`queue=letters-dlq&message=${original.MessageId}`);
+    await page.getByLabel("Show the envelope").check();
+    await page.locator("#message-body", { hasText: '"Message": "wrong"' }).waitFor();
+    await submit(page, "Edit and send", { Body: 'a "right" one' }, "Send");
+    await page.getByText("The original is deleted.").waitFor();
+    assert.deepEqual(unsigned((await receive()).Body), {
+      ...unsigned(original.Body),
+      Message: 'a "right" one',
+    });
+    await cluster.close(page);
+  });
+
   test("a filter policy that is refused stays in its dialog, with the reason", async () => {
     const page = await cluster.open("topics");
     await submit(

@@ -8,14 +8,14 @@ use zonemq_tests::wait::until_seen;
 
 #[test]
 fn with_prints_a_misspelt_name_once_unless_hints_are_off() {
-    let script = r#"$0 send orders m --create; for name in ordres ordres unrelated; do $0 send $name m; done 2>&1"#;
+    let script = "$0 send orders m --create; for name in ordres ordres unrelated; do $0 send $name m; done 2>&1";
     let hint =
         "zonemq: GetQueueUrl failed: the queue ordres does not exist. Did you mean orders?\n";
-    for (hints, expected) in [("", hint), ("off", "")] {
+    for (hints, expected) in [(None, hint), (Some(("ZONEMQ_HINTS", "off")), "")] {
         let mut with = binary::command();
         with.args(["with", "--", "sh", "-c", script])
             .arg(binary::path())
-            .env("ZONEMQ_HINTS", hints);
+            .envs(hints);
         assert_eq!(errors(&with.output().expect("it runs")), expected);
     }
 }
@@ -80,12 +80,19 @@ async fn each_copy_of_a_publish_is_counted_explained_and_traced() {
         let trace = cluster.stdout(&["trace", id.trim()]);
         assert!(trace.contains("got a copy: audit."), "{trace}");
         names_are_corrected(&cluster, &topic).await;
+
+        api.sns("DeleteTopic", &[("TopicArn", &topic)]).await;
+        api.create_topic("events", &[]).await;
+        assert_eq!(
+            cluster.get_json(1, "/admin/topics").await["topics"][0]["published"],
+            0
+        );
     }
 }
 
 async fn names_are_corrected(cluster: &TestCluster, topic: &str) {
     let api = Api::of(cluster, 1);
-    let send = json!({"QueueUrl": "/000000000000/audit", "MessageBody": "m"});
+    let send = json!({"QueueUrl": "http://localhost/000000000000/audit", "MessageBody": "m"});
     api.claiming("key", "eu-west-1", "sqs")
         .call("SendMessage", &send)
         .await;
@@ -114,5 +121,21 @@ async fn names_are_corrected(cluster: &TestCluster, topic: &str) {
             &cluster.zonemq(&words(command)),
             &format!("Did you mean {meant}?"),
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn message_behind_a_locked_group_is_not_shown_as_available() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let [_, second] = [(); 2].map(|()| cluster.stdout(&words("send jobs.fifo m --create")));
+    let receive =
+        json!({"QueueUrl": "http://localhost/000000000000/jobs.fifo", "VisibilityTimeout": 600});
+    Api::of(&cluster, 1)
+        .call("ReceiveMessage", &receive)
+        .await
+        .ok();
+    for command in [["peek", "jobs.fifo"], ["trace", second.trim()]] {
+        let printed = cluster.stdout(&command);
+        assert_eq!(printed.matches("group locked for").count(), 1, "{printed}");
     }
 }

@@ -44,6 +44,7 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
         leader
     );
     let status = cluster.stdout(&["status"]);
+    assert!(!status.contains("replace"), "{status}");
     let fault = format!("kill leader (n{leader}).");
     for part in [&fault, "zonemq fault heal", "passes requests to n"] {
         assert!(status.replace('\n', " ").contains(part), "{status}");

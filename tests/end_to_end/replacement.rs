@@ -73,7 +73,8 @@ async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster)
     }
     cluster.fault("kill", "n2");
     let printed = cluster.stdout(&["status"]);
-    assert!(printed.contains("`zonemq member replace n2`"), "{printed}");
+    assert!(printed.contains("`zonemq fault heal"), "{printed}");
+    assert!(!printed.contains("member replace"), "{printed}");
     for words in [["add", "--zone", "b"].as_slice(), &["replace", "n2"]] {
         cluster.stdout(&[&["member"], words].concat());
     }

@@ -72,6 +72,9 @@ pub struct PeekedMessage {
     /// The system attribute `AWSTraceHeader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_header: Option<String>,
+    /// The body in the envelope in which consumers receive it, but without a signature. A list has it only on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub envelope: Option<String>,
 }
 
 /// A message without its content.
@@ -96,6 +99,9 @@ pub struct ShownMessage {
     pub log_index: u64,
     pub log_offset: u32,
     pub log_bytes: u32,
+    /// A visible message of a FIFO queue cannot be received until then, unless earlier ones of its group are deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group_locked_until_millis: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -50,7 +50,9 @@ function drawContent(now) {
   byId("message-content").hidden = message === null;
   if (message === null) return;
   const { body, body_is_truncated: isCut, body_bytes: bytes, topic_arn: topic } = message;
-  say(byId("message-body"), body === null ? message.body_problem : visible(indented(body)));
+  byId("message-envelope").hidden = message.envelope === undefined;
+  const shown = (byId("show-envelope").checked && message.envelope) || body;
+  say(byId("message-body"), shown === null ? message.body_problem : visible(indented(shown)));
   const attributes = Object.entries(message.message_attributes).map(([name, it]) => [
     name,
     `${visible(it.value)}${it.data_type === "String" ? "" : ` (${it.data_type})`}`,
@@ -132,7 +134,9 @@ function whereabouts(traces, { life, nodes }) {
       ? []
       : ["It is in ", element("a", { href: `#queue=${holder}&message=${id}` }, holder), " now."];
   if (copies.length > 0)
-    return [`It was published to a topic. Queues with a copy: ${copies.join(", ")}.${way}`];
+    return [
+      `It was published to a topic. Queues that still hold a copy: ${copies.join(", ")}.${way}`,
+    ];
   if (traces.length < nodes.length) return [`It is in no queue on the nodes that respond.${way}`];
   return [
     life.length > 0 || way !== ""
@@ -213,6 +217,7 @@ const remove = sureButton(
   () => "Delete it?",
   () => act(() => deleteMessages(queue, [id])),
 );
+byId("show-envelope").addEventListener("change", () => trace.now());
 byId("message-actions").append(redrive, edit, remove);
 byId("message-id").after(copyButton("Copy id", () => id));
 byId("message").addEventListener(

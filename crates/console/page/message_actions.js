@@ -22,8 +22,21 @@ export async function redriveMessages(queue, messages) {
   return `${share(returned, messages)} redriven${rest}.`;
 }
 
-async function send(queue, fields) {
-  const { body, attributes, delay, group, deduplicationId } = fields.read();
+// The edited message in the envelope of the original, which also holds the attributes.
+function inEnvelope(envelope, message) {
+  const named = message.attributes.map(([name, Type, Value]) => [name, { Type, Value }]);
+  const MessageAttributes = named.length > 0 ? Object.fromEntries(named) : undefined;
+  const body = JSON.stringify({
+    ...JSON.parse(envelope),
+    Message: message.body,
+    MessageAttributes,
+  });
+  return { ...message, body, attributes: [] };
+}
+
+async function send(queue, fields, envelope) {
+  const { body, attributes, delay, group, deduplicationId } =
+    envelope === undefined ? fields.read() : inEnvelope(envelope, fields.read());
   const { MessageId } = await sqs("SendMessage", {
     QueueUrl: addressOf(queue),
     MessageBody: body,
@@ -66,7 +79,10 @@ export async function askToEdit(queue, message, done) {
   const notes = [];
   if (message.state === "in_flight")
     notes.push("A consumer has it now, and may process it as well.");
-  if (message.topic_arn !== undefined)
+  if (message.envelope !== undefined)
+    notes.push("The copy has the envelope of the original, but no signature.");
+  // A node of an earlier release does not tell the envelope.
+  else if (message.topic_arn !== undefined)
     notes.push(
       "The original is received in the envelope of its topic. The copy is only this body.",
     );
@@ -79,7 +95,7 @@ export async function askToEdit(queue, message, done) {
     ],
     "Send",
     async () => {
-      const sent = await send(target, fields);
+      const sent = await send(target, fields, message.envelope);
       if (!deletes.checked) return done([...sent, " The original is kept."]);
       // The dialog must close now, or the copy could be sent twice.
       const original = await post(pathOf(queue, "/delete"), { messages: [message.id] }).then(

@@ -27,7 +27,8 @@ let continued = "";
 const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
 // Empty for a message that is available.
-export function stateOf({ state, until_millis: until }, now) {
+export function stateOf({ state, until_millis: until, group_locked_until_millis: locked }, now) {
+  if (locked !== undefined) return `locked, ${duration(Math.max(0, locked - now) / 1000)}`;
   return state === "visible"
     ? ""
     : `${state.replace("_", " ")}, ${duration(Math.max(0, until - now) / 1000)}`;
@@ -90,7 +91,7 @@ function drawPage(page) {
   );
   table.classList.toggle(
     "no-states",
-    messages.every((it) => it.state === "visible"),
+    messages.every((it) => stateOf(it, now) === ""),
   );
   table.hidden = messages.length === 0;
   keep(

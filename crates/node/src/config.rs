@@ -15,6 +15,7 @@ use zonemq_queue::command::Cooldown;
 use zonemq_queue::spread::Spreading;
 use zonemq_raft::{GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
+use zonemq_sqs::shared::Links;
 use zonemq_wal::{Marking, Progress};
 use zonemq_world::Address;
 
@@ -58,6 +59,25 @@ impl From<&Member> for PeerInfo {
 }
 
 impl NodeConfig {
+    /// The addresses in the envelopes of topics. Without a public URL, they are those at which the service was `called`, or
+    /// else those of this node.
+    pub(crate) fn links(&self, called: Option<String>) -> Links {
+        let scheme = match self.plain_http {
+            PlainHttp::Taken => "http",
+            PlainHttp::FromHere => "https",
+        };
+        let own = || Some(format!("{scheme}://{}", self.own()?.api));
+        Links {
+            endpoint: self
+                .public_url
+                .clone()
+                .or(called)
+                .or_else(own)
+                .unwrap_or_default(),
+            certificate_host: self.sns_certificate_host.clone(),
+        }
+    }
+
     /// Present if the node allows chaos.
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
         self.faults.as_ref()?.chaos()

@@ -27,6 +27,9 @@ pub(crate) struct PeekQuery {
     pub(crate) after: Option<MessageKey>,
     /// In lower case.
     pub(crate) search: Option<String>,
+    /// Whether messages of topics are also shown in their envelopes.
+    #[serde(default)]
+    pub(crate) envelope: bool,
 }
 
 /// Which messages a preview has besides the visible ones.

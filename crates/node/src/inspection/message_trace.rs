@@ -91,7 +91,8 @@ pub(crate) async fn message_in(
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
     let content = replica.content_of(message.content).await;
-    Some(json!(with_content(now, &message, content)))
+    let links = node.config.links(None);
+    Some(json!(with_content(now, &message, content, Some(&links))))
 }
 
 /// Its whole body, or why that cannot be read.

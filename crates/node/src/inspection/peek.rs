@@ -54,7 +54,7 @@ impl Search {
 
 /// `GET /admin/queues/{name}/messages?limit=N`, with `&region=REGION&account=ACCOUNT` if there are several queues of this
 /// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
-/// also has the messages `in_channels`.
+/// also has the messages `in_channels`. `&envelope` adds the envelopes of topics.
 pub(super) async fn peek(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
@@ -68,6 +68,7 @@ pub(super) async fn peek(
             None => None,
         },
         search: search.map(|text| text.to_lowercase()),
+        envelope: text_in(&uri, "envelope").is_some_and(|it| it != "false"),
     };
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let missing = || Refusal::not_found(format!("there is no queue {name} on this node"));
@@ -154,6 +155,7 @@ pub(crate) async fn peek_in(
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
     let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
+    let links = query.envelope.then(|| node.config.links(None));
     let mut messages = Vec::new();
     let (mut searched, mut read_bytes, mut body_bytes_shown) = (0, 0, 0);
     'all: while messages.len() < limit && searched < MAX_SEARCHED && read_bytes < SEARCHED_BYTES {
@@ -177,7 +179,7 @@ pub(crate) async fn peek_in(
                         Err("not included: the response has reached its size limit".to_owned());
                 }
                 body_bytes_shown += size;
-                messages.push(with_content(now, &message, content));
+                messages.push(with_content(now, &message, content, links.as_ref()));
             }
             if read_bytes >= SEARCHED_BYTES {
                 break 'all;

@@ -7,7 +7,7 @@ use zonemq_admin::messages::{PeekedMessage, ShownAttribute, ShownBody, ShownMess
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes};
 use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
-use zonemq_sqs::shared::arn_of_topic;
+use zonemq_sqs::shared::{Links, arn_of_topic, envelope};
 
 /// Longer bodies are truncated.
 const BODY_BYTES: usize = 256 << 10;
@@ -30,7 +30,14 @@ pub(super) fn shown_at(now: Millis, message: &InspectedMessage) -> ShownMessage 
         message_group: message.message_group.clone(),
         sequence_number: sequence_number.map(ToString::to_string),
         dead_letter_source: source.map(|queue| queue.name.clone()),
-        topic_arn: message.topic.as_deref().map(arn_of_topic),
+        topic_arn: message
+            .notification
+            .as_ref()
+            .map(|it| arn_of_topic(&it.topic)),
+        group_locked_until_millis: message
+            .group_locked_until
+            .filter(|it| until.is_none() && *it > now)
+            .map(|it| it.0),
         log_index: message.content.index,
         log_offset: message.content.offset,
         log_bytes: message.content.length,
@@ -68,12 +75,22 @@ fn missing_body(why: String) -> ShownBody {
     }
 }
 
-/// The message with this content, or with the reason why there is none.
+/// The message with this content, or with the reason why there is none. With `links`, it also has its envelope.
 pub(super) fn with_content(
     now: Millis,
     message: &InspectedMessage,
     content: Result<Content, String>,
+    links: Option<&Links>,
 ) -> PeekedMessage {
+    // Without a signature: the first one of a cluster would add its key to the log.
+    let envelope = links.and_then(|links| {
+        Some(envelope(
+            message.notification.as_ref()?,
+            content.as_ref().ok()?,
+            links,
+            None,
+        ))
+    });
     let (body, attributes, trace_header) = match content {
         Ok(content) => (
             shown_body(&content.body),
@@ -90,6 +107,7 @@ pub(super) fn with_content(
             .map(|(name, it)| (name, shown_attribute(it)))
             .collect(),
         trace_header,
+        envelope,
     }
 }
 

@@ -30,7 +30,6 @@ use super::context::WebhookContext;
 use super::failures::{Failures, Moment};
 use super::hosts::{Host, Permit};
 use super::server_address::Server;
-use crate::config::PlainHttp;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Mistake;
@@ -103,23 +102,11 @@ impl Worker {
         host: Arc<Host>,
         subscriber: &Subscriber,
     ) -> Worker {
-        let config = &node.config;
-        let scheme = match config.plain_http {
-            PlainHttp::Taken => "http",
-            PlainHttp::FromHere => "https",
-        };
         let called_at = |state: &State| {
             let called_at = state.topics().called_at(&subscriber.topic, subscriber.id);
             called_at.map(str::to_owned)
         };
-        let public_url = config.public_url.clone();
-        let endpoint = public_url.or_else(|| service.group.read(called_at));
-        // For subscriptions that were created by an earlier release.
-        let own = || Some(format!("{scheme}://{}", config.own()?.api));
-        let links = Links {
-            endpoint: endpoint.or_else(own).unwrap_or_default(),
-            certificate_host: config.sns_certificate_host.clone(),
-        };
+        let links = node.config.links(service.group.read(called_at));
         Worker {
             topic: Arc::new(subscriber.topic.clone()),
             subscription: subscriber.id,

@@ -64,6 +64,14 @@ pub(crate) struct FifoOrder {
 }
 
 impl FifoOrder {
+    /// The messages of a group that are in flight, in order.
+    pub(crate) fn in_flight(&self, group: &str) -> impl Iterator<Item = MessageKey> {
+        self.lines
+            .get(group)
+            .into_iter()
+            .flat_map(|it| it.in_flight.iter())
+    }
+
     pub(crate) fn visible(&self) -> u64 {
         self.visible
     }

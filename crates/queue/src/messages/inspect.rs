@@ -2,6 +2,7 @@
 
 use super::fair_order::RECEIVES_BEFORE_REQUEUE;
 use super::stored_message::StoredMessage;
+use super::stored_notification::StoredNotification;
 use super::visibility::Visibility;
 use super::{Messages, Order};
 use crate::ids::{MessageId, MessageKey};
@@ -85,6 +86,18 @@ impl Messages {
         )
     }
 
+    fn group_locked_until(&self, key: MessageKey, message: &StoredMessage) -> Option<Millis> {
+        let Order::Fifo { order, .. } = &self.order else {
+            return None;
+        };
+        let earlier = order.in_flight(message.group()?).take_while(|it| *it < key);
+        let ends = earlier.filter_map(|it| match self.by_key.get(it)?.visibility() {
+            Visibility::InFlight { until } => Some(until),
+            _ => None,
+        });
+        ends.max()
+    }
+
     fn inspected(
         &self,
         key: MessageKey,
@@ -95,7 +108,8 @@ impl Messages {
             key,
             id: message.id(),
             content: message.content,
-            topic: message.notification().map(|it| it.topic().clone()),
+            notification: message.notification().map(StoredNotification::unpacked),
+            group_locked_until: self.group_locked_until(key, message),
             sent_at: message.sent_at,
             receive_count: message.receive_count,
             state: match message.visibility() {

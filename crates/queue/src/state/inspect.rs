@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::command::Notified;
-use crate::ids::TopicKey;
 use crate::ids::{MessageId, MessageKey, QueueKey};
 use crate::message::{ContentLocation, SequenceNumber};
 use crate::messages::partition::Partition;
 use crate::state::State;
 use crate::time::Millis;
+use crate::topics::subscription::Notification;
 
 /// A message as shown to operators. It has no receipt handle, so it cannot be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,8 +33,10 @@ pub struct InspectedMessage {
     pub sequence_number: Option<SequenceNumber>,
     /// For a dead letter: the queue from which it was moved.
     pub dead_letter_source: Option<QueueKey>,
-    /// The topic in whose envelope it is received.
-    pub topic: Option<Arc<TopicKey>>,
+    /// Present if it is received in the envelope of a topic.
+    pub notification: Option<Arc<Notification>>,
+    /// In a FIFO queue: until when earlier messages of its group are in flight.
+    pub group_locked_until: Option<Millis>,
 }
 
 /// The state of a message. Delays and timeouts that have ended are still shown until the next command on the queue.

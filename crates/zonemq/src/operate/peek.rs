@@ -30,6 +30,9 @@ pub(crate) struct PeekArgs {
     /// Maximum number of messages, up to 100
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u8).range(1..=100))]
     pub(crate) limit: u8,
+    /// Also print each message of a topic as its consumer receives it, in the envelope
+    #[arg(long, requires = "queue")]
+    pub(crate) envelope: bool,
     /// Print JSON, with message bodies of up to 256 KiB
     #[arg(long)]
     pub(crate) json: bool,
@@ -77,13 +80,14 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             });
             let filters: Vec<String> = filters.collect();
             let (limit, filters) = (args.limit, filters.concat());
-            let path = format!("/admin/queues/{queue}/messages?limit={limit}{filters}");
+            let envelope = if args.envelope { "&envelope" } else { "" };
+            let path = format!("/admin/queues/{queue}/messages?limit={limit}{filters}{envelope}");
             let answer = view.get_text(node, &path).await?;
             if args.json {
                 answer + "\n"
             } else {
                 let peeked = serde_json::from_str(&answer)?;
-                render(queue, &peeked)
+                render(queue, &peeked) + &envelopes(&peeked)
             }
         }
     };
@@ -155,7 +159,10 @@ fn render(queue: &str, peeked: &Peeked) -> String {
         let left = |until: u64| format!("{} s", until.saturating_sub(peeked.now_millis) / 1000);
         let state = match message.until_millis {
             Some(until) => format!("{} for {}", message.state.replace('_', " "), left(until)),
-            None => "available".to_owned(),
+            None => message.group_locked_until_millis.map_or_else(
+                || "available".to_owned(),
+                |until| format!("group locked for {}", left(until)),
+            ),
         };
         let age = peeked.now_millis.saturating_sub(message.sent_at_millis) / 1000;
         let text = body.body.as_ref().or(body.body_problem.as_ref());
@@ -187,6 +194,24 @@ fn render(queue: &str, peeked: &Peeked) -> String {
          available to consumers.\n{incomplete}{}",
         in_channels(peeked.in_channels.as_deref().unwrap_or_default())
     )
+}
+
+/// The envelopes, or how to get them.
+fn envelopes(peeked: &Peeked) -> String {
+    let each = peeked
+        .messages
+        .iter()
+        .filter_map(|it| Some(format!("\n{}\n{}\n", it.message.id, it.envelope.as_ref()?)));
+    let text: String = each.collect();
+    if text.is_empty()
+        && peeked
+            .messages
+            .iter()
+            .any(|it| it.message.topic_arn.is_some())
+    {
+        return "Consumers receive the messages of a topic in an envelope, which --envelope shows.\n".to_owned();
+    }
+    text
 }
 
 fn in_channels(messages: &[ChannelMessage]) -> String {

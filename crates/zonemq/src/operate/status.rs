@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use zonemq_admin::diagnosis::GroupState;
+use zonemq_admin::diagnosis::{GroupState, NextStep};
 use zonemq_admin::prediction::names;
 
 use crate::client::status::queue_groups::{members, state};
@@ -13,7 +13,7 @@ use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http::Client;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::local::router;
+use crate::local::{router, stopped_nodes};
 use crate::operate::backup::new_cluster::paused_webhooks;
 use crate::options::EndpointArgs;
 use crate::terminal::diagnosis;
@@ -66,6 +66,15 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
                 for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them."))
             );
         }
+        // A node that a fault has stopped needs no replacement.
+        let stopped = local
+            .iter()
+            .flat_map(|(folder, _)| stopped_nodes::read(folder).stopped);
+        let stopped: Vec<u64> = stopped.flat_map(|it| it.nodes).collect();
+        status
+            .diagnosis
+            .next_steps
+            .retain(|it| !matches!(it, NextStep::Replace { node, .. } if stopped.contains(node)));
         diagnosis::print(&status.diagnosis, view.endpoint());
         let webhooks = status
             .paused_webhooks

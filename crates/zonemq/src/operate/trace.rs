@@ -58,6 +58,8 @@ struct Trace {
 struct Message {
     state: String,
     until_millis: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group_locked_until_millis: Option<u64>,
     sent_at_millis: u64,
     receive_count: u32,
     log_offset: u32,
@@ -214,11 +216,13 @@ fn now(trace: &Trace) -> String {
     let queue = trace.queue.as_deref().unwrap_or_default();
     match (&trace.message, &trace.entry) {
         (Some(message), _) => {
-            let left = message.until_millis.map(|until| {
+            let locked = message.group_locked_until_millis;
+            let left = message.until_millis.or(locked).map(|until| {
                 let seconds = until.saturating_sub(trace.now_millis) / 1000;
                 format!(" for {seconds} s")
             });
-            let (state, count) = (message.state.replace('_', " "), message.receive_count);
+            let state = locked.map_or(&*message.state, |_| "group locked");
+            let (state, count) = (state.replace('_', " "), message.receive_count);
             let left = left.unwrap_or_default();
             format!("{state}{left} in {queue}, received {count} times")
         }
@@ -247,9 +251,13 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let message = traces.clone().find_map(|trace| trace.message.as_ref());
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
-    let copied = traces
-        .flat_map(|it| &it.life)
-        .filter(|it| it.event == "copied");
+    let life = traces.flat_map(|it| &it.life);
+    let for_endpoints = if life.clone().any(|it| it.event == "queued") {
+        " The console's page of the topic shows what HTTP endpoints have taken."
+    } else {
+        ""
+    };
+    let copied = life.filter(|it| it.event == "copied");
     let subscribers: BTreeSet<&str> = copied.map(|it| it.queue.as_str()).collect();
     match message {
         Some(message) => format!(
@@ -260,13 +268,13 @@ fn summary(nodes: &[NodeTrace]) -> String {
         ),
         None if is_on_its_way => "It waits for another queue group: see `zonemq status`.".to_owned(),
         None if !subscribers.is_empty() => format!(
-            "Subscribers that got a copy: {}. Trace the id of a copy to see what became of it.",
+            "Queues that got a copy: {}. Trace the id of a copy to see what became of it.{for_endpoints}",
             Vec::from_iter(subscribers).join(", ")
         ),
         None if has_copies => {
             "Each copy has its own id, which `zonemq peek` shows.".to_owned()
         }
-        None if on_disk > 0 => "No queue contains it.".to_owned(),
+        None if on_disk > 0 => format!("No queue contains it.{for_endpoints}"),
         None => "No queue contains it, and neither do the last entries of the log: it was deleted long ago, or \
                  never sent."
             .to_owned(),
@@ -306,6 +314,7 @@ mod tests {
         let message = Message {
             state: "in_flight".to_owned(),
             until_millis: Some(31_000),
+            group_locked_until_millis: None,
             sent_at_millis: 500,
             receive_count: 2,
             log_offset: 99,

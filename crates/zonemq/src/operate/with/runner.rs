@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_node::Traffic;
@@ -19,7 +19,7 @@ use super::leftovers;
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::local::sdk_environment::SdkEnvironment;
+use crate::local::sdk_environment::{SdkEnvironment, command_for};
 use crate::local::temporary_cluster::TemporaryCluster;
 use crate::local::{launch, router};
 use crate::terminal::output::print_error;
@@ -184,7 +184,7 @@ impl Runner {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(Failure::usage("name a command after --"));
         };
-        let mut command = Command::new(program);
+        let mut command = command_for(program.as_ref());
         command.args(arguments);
         environment.apply(&mut command);
         if let Some(Unattended { output, .. }) = &unattended {
