@@ -7,6 +7,7 @@ before(browser.start);
 after(browser.stop);
 
 require("./console");
+require("./overview");
 require("./queues");
 require("./topics");
 require("./tasks");

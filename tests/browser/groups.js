@@ -119,7 +119,7 @@ describe("queue groups", () => {
         .join(","),
     ];
     cluster.zonemq("fault", "kill", killed, "--no-watch");
-    const page = await cluster.open("");
+    const page = await cluster.open("cluster");
     const notice = page.locator("#diagnosis.down", {
       hasText: `zonemq recover --destroyed ${killed}`,
     });
@@ -149,6 +149,7 @@ describe("queue groups", () => {
   });
 
   testLooks(cluster, () => ({
+    overview: ["overview", "#flows tbody tr"],
     map: ["cluster", "#map .dot.down"],
     group: [`group=${elsewhere.group}`, "#present .body.down"],
     unavailable: [`queue=${queues[elsewhere.group - 1]}`, "#queue-outage"],

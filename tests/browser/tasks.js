@@ -74,6 +74,7 @@ describe("tasks", () => {
   });
 
   testLooks(cluster, () => ({
+    overview: ["overview", "#flows tbody tr"],
     queues: ["queues", "#queue-list li"],
     queue: ["queue=orders-dlq", "#messages tbody tr"],
     message: [`queue=orders-dlq&message=${deadLetter}`, "#life li"],

@@ -8,6 +8,7 @@ import { noteTerms } from "./terms.js";
 
 // In the order of the links. Each has `open(address)` and `draw()`, and is loaded when somebody looks at it.
 const VIEWS = {
+  overview: async () => (await import("./overview.js")).overviewView,
   queues: async () => (await import("./queues.js")).queuesView,
   topics: async () => (await import("./topics.js")).topicsView,
   cluster: async () => clusterView,
@@ -26,7 +27,7 @@ const INSIDE = {
 };
 const SILENT_MILLIS = 3000;
 
-let shown = "cluster";
+let shown = "overview";
 let view = null;
 let choices = 0;
 let waits = false;
@@ -55,7 +56,7 @@ async function choose() {
 
 // The stream carries only what is on the screen.
 function followShown() {
-  if (shown === "queues" || shown === "topics") follow("nodes");
+  if (["overview", "queues", "topics"].includes(shown)) follow("nodes");
   else follow(shown === "cluster" && byId("log").open ? "log" : "stage");
 }
 
@@ -99,7 +100,7 @@ addEventListener("keydown", (event) => {
     event.altKey
   )
     return;
-  const name = Object.keys(VIEWS)[Number(event.key) - 1];
+  const name = Object.keys(VIEWS)[Number.parseInt(event.key, 10)];
   if (name !== undefined) location.hash = name;
   if (event.key === "/" && shown === "queues") {
     event.preventDefault();

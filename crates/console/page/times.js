@@ -1,4 +1,4 @@
-// Durations and moments as people say them.
+// Durations, rates and moments as people say them.
 
 export function duration(seconds) {
   if (seconds < 120) return `${Math.round(seconds)} s`;
@@ -7,6 +7,10 @@ export function duration(seconds) {
     ? `${Math.floor(seconds / 3600)} h`
     : `${Math.floor(seconds / 86_400)} days`;
 }
+
+/** @param {number} perSecond */
+export const rate = (perSecond) =>
+  perSecond.toLocaleString("en", { maximumFractionDigits: perSecond < 10 ? 1 : 0 });
 
 const isToday = (moment) => moment.toDateString() === new Date().toDateString();
 

@@ -2,7 +2,7 @@
 
 import { own } from "./cluster.js";
 import { ask, attempt, button, copyButton, field, sureButton } from "./controls.js";
-import { drawOutage } from "./diagnosis.js";
+import { drawOutage, sentence } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { whole } from "./message_actions.js";
 import { MessageFields } from "./message_fields.js";
@@ -10,6 +10,7 @@ import { deliveries, ON_ITS_WAY, publish, queueOfArn, test } from "./publish.js"
 import { linkTo, pathOf } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
+import { rate } from "./times.js";
 
 const LOOK_MILLIS = 1000;
 
@@ -32,6 +33,9 @@ const list = new Poll(
   (error) => say(byId("topics-said"), error.message, "bad"),
 );
 const said = (work) => attempt(byId("topic-said"), work).then(() => list.now());
+
+// A leader of an earlier release counts nothing.
+const countOf = (number) => number?.toLocaleString("en") ?? "–";
 
 function drawList() {
   const search = byId("topic-search").value.trim().toLowerCase();
@@ -96,19 +100,41 @@ function makeRow({ id, endpoint, queue_arn: arn }) {
         : element("a", { href: linkTo(queueOfArn(arn)) }, endpoint),
       " ",
       element("span"),
+      element("div", { class: "quiet" }),
+      element("div"),
     ),
-    ...[1, 2, 3, 4].map((at) => element("td", head(at))),
+    ...[1, 2, 3, 4, 5].map((at) => element("td", head(at))),
     element("td", { class: "number", "data-changes": true }, remove),
   );
 }
 
-function drawRow(
-  row,
-  { id, filter, filter_scope: scope, raw, dead_letter_queue: dead, pending, waiting },
-) {
+function drawRow(row, subscriber) {
+  const {
+    id,
+    filter,
+    filter_scope: scope,
+    raw,
+    dead_letter_queue: dead,
+    pending,
+    waiting,
+  } = subscriber;
+  const [tag, settings, reason] = [...row.cells[0].children].slice(-3);
+  const letters =
+    subscriber.dead_lettered > 0 ? ` (${countOf(subscriber.dead_lettered)} so far)` : "";
+  say(
+    settings,
+    [raw && "raw delivery", dead && `dead letters go to ${dead}${letters}`]
+      .filter(Boolean)
+      .join(", "),
+  );
+  say(
+    reason,
+    subscriber.reason ? visible(sentence(subscriber.reason)) : "",
+    subscriber.needs_attention ? "why warn" : "quiet",
+  );
   const [result, isGood] = results.get(id) ?? [""];
   say(
-    row.cells[0].lastElementChild,
+    tag,
     pending ? "pending confirmation" : waiting > 0 ? `${waiting} to deliver` : "",
     "tag warn",
   );
@@ -122,12 +148,13 @@ function drawRow(
   cells(row, [
     null,
     policy,
-    raw ? "on" : "off",
-    dead ?? "none",
+    { text: countOf(subscriber.delivered), class: "number" },
+    { text: countOf(subscriber.filtered), class: "number" },
+    { text: countOf(subscriber.dropped), class: subscriber.dropped > 0 ? "number bad" : "number" },
     { text: visible(result), class: isGood ? "good" : "warn" },
     null,
   ]);
-  row.cells[4].hidden = results.size === 0;
+  row.cells[5].hidden = results.size === 0;
 }
 
 // Shows the results, unless another topic is shown by now.
@@ -182,6 +209,9 @@ function draw() {
   asked = null;
   say(byId("topic-title"), topic.name);
   say(byId("topic-arn"), topic.arn);
+  const [perSecond, published] = byId("topic-counts").querySelectorAll("dd");
+  say(perSecond, topic.published === undefined ? "–" : rate(topic.published_per_second));
+  say(published, countOf(topic.published));
   say(byId("contract"), ...contractOf(topic));
   const isDown = drawOutage(byId("topic-outage"), topic.group);
   for (const id of ["subscribe", "publish-now"])

@@ -20,6 +20,8 @@ pub(super) struct Backlog {
     pub(super) delayed: u64,
     pub(super) oldest_age_millis: u64,
     pub(super) rates: Rates,
+    /// How often the first message has been received.
+    pub(super) first_receive_count: u32,
     /// Receivers that wait for a message at this moment.
     pub(super) waiting_receivers: usize,
     /// Since when nobody has asked for messages, if it is known.
@@ -84,6 +86,8 @@ pub(super) enum Reason {
     NobodyReceives(u64),
     /// Messages are received, but not deleted.
     NobodyDeletes(Rates),
+    /// None are deleted, and the first one has been received so many times.
+    Redelivered(u32),
     /// More messages arrive than are deleted.
     Grows(Rates),
     /// Consumers work on the queue.
@@ -123,9 +127,12 @@ impl Backlog {
         if self.is_dead_letter_queue {
             return Reason::DeadLetters;
         }
+        // One retry is normal.
+        let redelivered = (self.first_receive_count > 2 && deleted < LEAST_RATE)
+            .then_some(Reason::Redelivered(self.first_receive_count));
         if self.visible == 0 {
             return if self.in_flight > 0 {
-                Reason::WithConsumers(self.in_flight)
+                redelivered.unwrap_or(Reason::WithConsumers(self.in_flight))
             } else {
                 Reason::Delayed(self.delayed)
             };
@@ -152,11 +159,11 @@ impl Backlog {
         if deleted >= LEAST_RATE {
             return Reason::Shrinks(self.rates);
         }
-        if self.is_old() {
+        redelivered.unwrap_or(if self.is_old() {
             Reason::Unknown
         } else {
             Reason::New
-        }
+        })
     }
 
     fn is_old(&self) -> bool {
@@ -175,7 +182,7 @@ impl Backlog {
             Reason::DeadLetters => Some(Condition::DeadLetters),
             Reason::Locked(_) => self.is_old().then_some(Condition::Locked),
             Reason::NobodyReceives(_) => Some(Condition::NoConsumer),
-            Reason::NobodyDeletes(_) => Some(Condition::NotDeleted),
+            Reason::NobodyDeletes(_) | Reason::Redelivered(_) => Some(Condition::NotDeleted),
             Reason::Grows(_) => Some(Condition::Growing),
             Reason::Empty
             | Reason::Shrinks(_)
@@ -215,6 +222,10 @@ impl fmt::Display for Reason {
                 f,
                 "{} are received per second, but none are deleted, so they return",
                 rate(rates.received)
+            ),
+            Reason::Redelivered(count) => write!(
+                f,
+                "the oldest message was received {count} times, but not deleted"
             ),
             Reason::Grows(rates) => write!(
                 f,
@@ -269,6 +280,7 @@ mod tests {
             received: 0.0,
             deleted: 0.0,
         },
+        first_receive_count: 0,
         waiting_receivers: 0,
         idle_millis: Some(1_500_000),
         locked_millis: None,

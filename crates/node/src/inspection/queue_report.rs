@@ -96,6 +96,8 @@ pub(super) fn backlog_of(
     if holds.messages() == 0 {
         return backlog;
     }
+    let first = leader.group.read(|state| state.peek(key, None, 1)?.pop());
+    backlog.first_receive_count = first.map_or(0, |it| it.receive_count);
     let last_receives = others.clone().map(|it| it.last_receive);
     let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
     let since = last_receive.max(leader.queue_history.leads_since());

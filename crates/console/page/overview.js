@@ -1,0 +1,208 @@
+// The first screen: what flows through all queues and topics. Those that need attention come first.
+
+import { own } from "./cluster.js";
+import { drawDiagnosis, isOut, sentence, severity } from "./diagnosis.js";
+import { byId, cells, element, keep, say, visible } from "./elements.js";
+import { linkTo } from "./queue_address.js";
+import { get, Poll } from "./requests.js";
+import { duration, rate } from "./times.js";
+
+const LOOK_MILLIS = 1000;
+const TYPING_MILLIS = 150;
+const PAGE = 50;
+// The classes of a state, in the order of the rows. Queues without a consumer are normal during development.
+const LOOKS = ["bad", "warn", "quiet"];
+const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
+
+/**
+ * @typedef {object} Flow A row of the table.
+ * @property {Record<string, any>} of The report of the queue or topic.
+ * @property {string} kind Empty for a queue.
+ * @property {string} link
+ * @property {string[]} figures Empty where one does not apply.
+ * @property {string} state
+ * @property {string} look
+ */
+
+let limit = PAGE;
+
+/** @param {number} number */
+const count = (number) => number.toLocaleString("en");
+/** @type {(number: number, noun: string) => string} */
+const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+/** @param {string} figure */
+const isNothing = (figure) => figure === "" || figure === "0";
+
+/** @type {(queue: Record<string, any>) => Flow} */
+function ofQueue(queue) {
+  const { condition, in_flight: inFlight, oldest_age_seconds: age } = queue;
+  const isHeld =
+    condition === null && queue.visible === 0 && inFlight > 0 && queue.deleted_per_second === 0;
+  const atLeast = queue.partitions?.some((it) => it.uncounted) ? "≥\u00a0" : "";
+  return {
+    of: queue,
+    kind: "",
+    link: linkTo({ name: queue.name, account: queue.account, region: queue.region }),
+    figures: [
+      rate(queue.sent_per_second),
+      rate(queue.deleted_per_second),
+      atLeast + count(queue.visible + queue.delayed),
+      atLeast + count(inFlight),
+      age === null ? "" : duration(age),
+    ],
+    state: isHeld
+      ? "received, but not deleted yet"
+      : queue.reason.replace(/^locked/, "message groups are locked"),
+    look: condition === null ? "quiet" : (LOOK_OF_CONDITION[condition] ?? "warn"),
+  };
+}
+
+/** @type {(topic: Record<string, any>) => [string, string]} Its state and the look of that. */
+function stateOfTopic({ group, subscribers, published }) {
+  if (isOut(group)) return ["unavailable: no leader", "bad"];
+  if (subscribers.length === 0)
+    return ["no subscriptions, so nobody gets its messages", published > 0 ? "warn" : "quiet"];
+  const troubled = subscribers
+    .filter((it) => it.needs_attention)
+    .sort((a, b) => b.dropped - a.dropped);
+  const first = troubled[0] ?? subscribers.find((it) => it.reason && it.delivered === 0);
+  if (first === undefined) return [counted(subscribers.length, "subscription"), "quiet"];
+  const effect =
+    first.dropped > 0
+      ? `${counted(first.dropped, "message")} dropped`
+      : `not delivered to ${first.endpoint}`;
+  const others =
+    troubled.length > 1 ? ` (and ${counted(troubled.length - 1, "other subscription")})` : "";
+  return [
+    `${effect}: ${first.reason}${others}`,
+    !first.needs_attention ? "quiet" : first.dropped > 0 ? "bad" : "warn",
+  ];
+}
+
+/** @type {(topic: Record<string, any>) => Flow} */
+function ofTopic(topic) {
+  const [state, look] = stateOfTopic(topic);
+  const waiting = topic.subscribers.reduce((sum, it) => sum + it.waiting, 0);
+  // A leader of an earlier release has no rates.
+  const rates = [topic.published_per_second, topic.delivered_per_second].map((it) =>
+    it === undefined ? "" : rate(it),
+  );
+  return {
+    of: topic,
+    kind: "topic",
+    link: `#topic=${topic.arn}`,
+    figures: [...rates, waiting > 0 ? count(waiting) : "", "", ""],
+    state,
+    look,
+  };
+}
+
+/** @param {Flow} flow */
+const makeRow = ({ link, of }) =>
+  element(
+    "tr",
+    {},
+    element(
+      "td",
+      {},
+      element("a", { href: link }, of.name),
+      " ",
+      element("span", { class: "tag" }),
+    ),
+  );
+
+/** @type {(row: HTMLTableRowElement, flow: Flow, hasAccounts: boolean) => void} */
+function drawRow(row, { of, kind, figures, state, look }, hasAccounts) {
+  const tags = [kind, of.region !== own()?.region && of.region, hasAccounts && of.account];
+  say(row.cells[0].lastElementChild, tags.filter(Boolean).join(", "));
+  cells(row, [
+    null,
+    ...figures.map((text) => ({ text, class: isNothing(text) ? "number nothing" : "number" })),
+    { text: state && visible(sentence(state)), class: `why ${look}` },
+  ]);
+}
+
+/** @param {Record<string, any>} latest */
+function show({ queues, topics, search }) {
+  const found = topics.topics.filter(({ name }) => name.toLowerCase().includes(search));
+  const matching = queues.matching + found.length;
+  // If all rows fit, traffic does not move them around.
+  /** @param {Flow} flow */
+  const rank = ({ look, figures }) =>
+    LOOKS.indexOf(look) + (matching > limit && figures.every(isNothing) ? 0.5 : 0);
+  const flows = [...queues.queues.map(ofQueue), ...found.map(ofTopic)]
+    .sort((a, b) => rank(a) - rank(b) || a.of.name.localeCompare(b.of.name))
+    .slice(0, limit);
+  const hasAccounts = flows.some(({ of }) => of.account !== flows[0].of.account);
+  keep(
+    byId("flows").tBodies[0],
+    flows,
+    ({ of }) => of.arn,
+    makeRow,
+    (row, flow) => drawRow(row, flow, hasAccounts),
+  );
+
+  const incomplete = queues.incomplete ?? topics.incomplete;
+  const isEmpty = queues.all + topics.topics.length === 0;
+  const size = `${counted(queues.all, "queue")}, ${topics.more_topics ? "the first " : ""}${counted(topics.topics.length, "topic")}`;
+  say(byId("overview-size"), isEmpty ? "" : size);
+  byId("overview-search").hidden = isEmpty;
+  // A node without a leader may not know its queues yet.
+  byId("first-message").hidden = !isEmpty || incomplete !== undefined || severity() === "down";
+  for (const id of ["flows", "flows-key"]) byId(id).hidden = flows.length === 0;
+  if (incomplete === undefined)
+    say(byId("overview-said"), matching === 0 && !isEmpty ? "No name matches." : "", "quiet");
+  else say(byId("overview-said"), `Queues and topics are missing here: ${incomplete}`, "bad");
+
+  // The node limits the length of a page.
+  const isLimited = flows.length < limit;
+  Object.assign(byId("more-flows"), { hidden: flows.length >= matching, disabled: isLimited });
+  say(
+    byId("more-flows"),
+    isLimited
+      ? `Search to find the other ${count(matching - flows.length)}`
+      : `Show more of ${count(matching)}`,
+  );
+}
+
+async function ask() {
+  const search = byId("overview-search").value.trim().toLowerCase();
+  const [queues, topics] = await Promise.all([
+    get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
+    get("/admin/topics?partial=true"),
+  ]);
+  return { queues, topics, search };
+}
+
+const table = new Poll(LOOK_MILLIS, ask, show, (error) =>
+  say(byId("overview-said"), `These numbers are old: ${error.message}`, "bad"),
+);
+
+function draw() {
+  table.whenDue();
+  // The header tells of an outage that clients do not notice.
+  byId("overview-outage").hidden = severity() !== "down";
+  if (severity() === "down") drawDiagnosis(byId("overview-outage"));
+  say(byId("first-region"), own()?.region ?? "");
+}
+
+let typing = 0;
+byId("overview-search").addEventListener("input", () => {
+  limit = PAGE;
+  clearTimeout(typing);
+  typing = setTimeout(() => table.now(), TYPING_MILLIS);
+});
+byId("more-flows").addEventListener("click", () => {
+  limit += PAGE;
+  table.now();
+});
+say(
+  byId("first-command"),
+  `zonemq send hello 'my first message' --create --endpoint ${location.origin}`,
+);
+say(
+  byId("first-variables"),
+  ["SQS", "SNS"].map((it) => `export AWS_ENDPOINT_URL_${it}=${location.origin}`).join("\n"),
+);
+
+export const overviewView = { open: () => table.reset(), draw };
