@@ -19,8 +19,8 @@ impl MemoryBudget {
         ((self.0 - RESERVE_BYTES.min(self.0 / 2)) / PEAK_PERCENT * 100).max(1)
     }
 
-    /// The distance between snapshots, in bytes of log. A start holds all of the log behind the snapshot in memory, and under
-    /// full load that can be four times as much.
+    /// The distance between snapshots, in bytes of log. Under full load it can be four times as much. A start holds the
+    /// small entries behind the snapshot in memory.
     pub fn snapshot_log_bytes(self) -> u64 {
         (self.0 / 32).clamp(4 * MIB, 64 * MIB)
     }

@@ -147,8 +147,9 @@ impl GroupStore {
                 applied_bytes: applied_bytes.clone(),
                 time: time.clone(),
                 recorder: peers.me.recorder_of(group),
+                events,
             },
-            events,
+            log.clone(),
             background.drop.clone(),
         );
         Ok(GroupStore {

@@ -31,6 +31,7 @@ use crate::snapshots::store::SnapshotStore;
 use crate::state_machine::consistency_check::ConsistencyCheck;
 use crate::storage::compaction::Compactor;
 use crate::storage::entry;
+use crate::storage::log_store::LogStore;
 use crate::types::{LogEntry, LogId, NodeId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// After applying entries for so long, other tasks get their turn. Those that answer heartbeats may share the thread.
@@ -43,7 +44,7 @@ pub(crate) struct StateMachine {
     snapshot_store: SnapshotStore,
     latest: Arc<Mutex<Option<SnapshotFile>>>,
     watchers: Watchers,
-    events: mpsc::Sender<EntryEvents>,
+    log: LogStore,
     background_drop: BackgroundDrop,
     /// The used part of the time slice.
     busy: Duration,
@@ -77,17 +78,18 @@ pub(crate) struct Watchers {
     pub(crate) applied_bytes: AppliedBytes,
     pub(crate) time: QueueTime,
     pub(crate) recorder: Recorder,
+    pub(crate) events: mpsc::Sender<EntryEvents>,
 }
 
 impl StateMachine {
-    /// Continues from the applied state of the latest snapshot. Events of applied entries are sent to `events`.
+    /// Continues from the applied state of the latest snapshot.
     pub(crate) fn new(
         replica: Replica,
         applied: Applied,
         latest: Option<SnapshotFile>,
         snapshot_store: SnapshotStore,
         watchers: Watchers,
-        events: mpsc::Sender<EntryEvents>,
+        log: LogStore,
         background_drop: BackgroundDrop,
     ) -> StateMachine {
         StateMachine {
@@ -96,7 +98,7 @@ impl StateMachine {
             snapshot_store,
             latest: Arc::new(Mutex::new(latest)),
             watchers,
-            events,
+            log,
             background_drop,
             busy: Duration::ZERO,
         }
@@ -169,6 +171,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut last = None;
         while let Some((entry, responder)) = entries.try_next().await? {
             last = Some(entry.log_id.index);
+            let entry = self.log.with_payload(entry).await?;
             let began = Instant::now();
             let done = self.apply_entry(entry)?;
             self.busy += began.elapsed();
@@ -182,6 +185,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if !done.events.is_empty() {
                 // The receiver is closed only when the node stops.
                 let _ = self
+                    .watchers
                     .events
                     .send(EntryEvents {
                         events: done.events,

@@ -5,6 +5,7 @@
 //! durable.
 
 mod in_memory;
+mod replay;
 
 use std::fmt::Debug;
 use std::io;
@@ -278,7 +279,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    /// The entries to apply, a few at a time: after a restart, they are the whole log behind the snapshot.
+    /// The entries to apply. Some may lack their payloads: see [`replay`].
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -289,7 +290,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             let after = next + read.len() as u64;
             io::Result::Ok((after > next).then(|| (stream::iter(read.into_iter().map(Ok)), after)))
         });
-        parts.try_flatten()
+        parts.try_flatten().map_ok(replay::defer_payloads())
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
