@@ -349,7 +349,9 @@ impl Worker {
                     .topic_counts
                     .note_failed_call(&self.topic, self.subscription, why);
                 let tries = received.message.receive_count;
-                let delay = policy.delay_after(tries);
+                let is_overdue =
+                    self.failures.lock().overdue_until() >= Some(received.message.sent_at);
+                let delay = policy.delay_after(tries).filter(|_| !is_overdue);
                 if let Some(delay) = delay.filter(|_| kind != RefusalKind::ForGood) {
                     let seconds = u32::try_from(delay.as_secs()).unwrap_or(u32::MAX);
                     let changes = vec![(handle, Seconds(seconds))];
