@@ -83,6 +83,7 @@ spec:
             - { name: ZONEMQ_BOOTSTRAP_ON, value: "1" }
             - { name: ZONEMQ_CLUSTER_KEY, value: /key/cluster.key }
             # Enough for five million waiting messages. Unlike a limit, it throttles sends and kills no node.
+            # If you add a memory limit, remove this variable: the budget then follows the limit.
             - { name: ZONEMQ_MEMORY_BUDGET, value: 2GiB }
             # Time for the service to stop sending requests to a pod that terminates.
             - { name: ZONEMQ_SHUTDOWN_DELAY, value: 5s }

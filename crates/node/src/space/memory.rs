@@ -21,6 +21,8 @@ use super::memory_levels::Levels;
 
 /// The least that a receive may take, and the size from which ten of the largest messages fit.
 const RECEIVE_BYTES: Range<u32> = 2 << 20..11 << 20;
+/// Ten messages of 256 KiB. Unused memory allows no more than that, since XML can make a response six times as large.
+const FULL_RECEIVE_BYTES: u64 = 10 * (260 << 10);
 
 /// What a node tells the others. It is part of the format on the link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +110,8 @@ impl MemoryMonitor {
             .values()
             .map(|it| {
                 let used = it.group_bytes.values().sum::<u64>() + it.unwritten_bytes;
-                (it.capacity_bytes / 32).max(it.capacity_bytes.saturating_sub(used) / 8)
+                let spare = it.capacity_bytes.saturating_sub(used) / 8;
+                (it.capacity_bytes / 32).max(spare.min(FULL_RECEIVE_BYTES))
             })
             .min()?;
         let share = smallest.clamp(RECEIVE_BYTES.start.into(), RECEIVE_BYTES.end.into());
@@ -144,6 +147,6 @@ mod tests {
         };
         assert!(limit(512 / 3, 10) > Some(10 * (257 << 10)));
         assert_eq!(limit(512 / 3, 80), Some(2 << 20));
-        assert_eq!(limit(512, 10), None);
+        assert_eq!(limit(340, 0), limit(340, 80));
     }
 }
