@@ -370,7 +370,11 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
     let times = noted
         .filter(|(_, lag)| lag.term == latest)
         .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())));
-    (!is_injected(Bug::RestartIgnoresLag)).then(|| median(times))
+    let (earliest, middle) = (times.clone().min()?, median(times));
+    // Nodes that were down during a long pause have not noted it. Too large a lag only keeps messages for longer.
+    let was_missed = middle.millis_since(earliest) > millis(MAX_CLOCK_OFFSET);
+    let time = if was_missed { earliest } else { middle };
+    (!is_injected(Bug::RestartIgnoresLag)).then_some(time)
 }
 
 /// The median. Of an even number of values, the earlier one of the two in the middle.
@@ -428,6 +432,7 @@ mod tests {
         );
         assert_eq!(time([Some((1, 0)), Some((2, 20_000)), None]), Some(80_000));
         assert_eq!(time([Some((1, 0)), Some((2, 61_000)), None]), Some(39_000));
+        assert_eq!(time([0, 0, 61_000].map(|it| Some((2, it)))), Some(39_000));
         assert_eq!(time([None; 3]), None);
     }
 
