@@ -29,6 +29,8 @@ const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
 const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
 /// From one message to a few.
 const SMALL_RECEIVE_BYTES: RangeInclusive<usize> = 100..=2_000;
+/// From one entry to a few.
+const SMALL_STEP_BYTES: RangeInclusive<usize> = 1..=2_000;
 /// The smallest segment size in the scenarios.
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
@@ -50,6 +52,8 @@ pub(crate) fn set(
         .election_timeout_millis
         .and_then(|millis| usize::try_from(millis).ok());
     limits.extend(timeout.map(|millis| (Limit::ElectionTimeoutMillis, millis)));
+    // Simulated queues are short, and would never pack a message. Clients cannot notice this limit.
+    limits.insert(Limit::OpenMessages, [0, 1, 5, 20][seed.to_le_bytes()[0] as usize % 4]);
     let is_first = zonemq_bug_injection::make_small(limits);
     assert!(is_first, "a process runs one simulation");
     words
@@ -81,6 +85,11 @@ fn draw(
         let most = random.draw(|rng| rng.random_range(SMALL_RECEIVE_BYTES));
         small.insert(Limit::BytesInAReceive, most);
         words.push(format!("{most} bytes in a receive"));
+    }
+    if random.draw(|rng| rng.random_bool(0.5)) {
+        let most = random.draw(|rng| rng.random_range(SMALL_STEP_BYTES));
+        small.insert(Limit::BytesInAnApplyStep, most);
+        words.push(format!("{most} bytes in a step of applying"));
     }
     (small, words)
 }

@@ -20,8 +20,12 @@ pub enum Limit {
     BytesInAReceive,
     /// Milliseconds of the election timeout, which a scenario can also raise.
     ElectionTimeoutMillis,
+    /// Messages of one queue that are not packed.
+    OpenMessages,
     /// Log entries in one message to a follower.
     EntriesInAnAppend,
+    /// Bytes of the committed entries that are read at once to be applied.
+    BytesInAnApplyStep,
 }
 
 /// The number of rules that only the simulator's build knows.

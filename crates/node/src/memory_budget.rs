@@ -19,8 +19,7 @@ impl MemoryBudget {
         ((self.0 - RESERVE_BYTES.min(self.0 / 2)) / PEAK_PERCENT * 100).max(1)
     }
 
-    /// The distance between snapshots, in bytes of log. Under full load it can be four times as much. A start holds the
-    /// small entries behind the snapshot in memory.
+    /// The distance between snapshots, in bytes of log. Under full load it can be four times as much.
     pub fn snapshot_log_bytes(self) -> u64 {
         (self.0 / 32).clamp(4 * MIB, 64 * MIB)
     }

@@ -79,7 +79,8 @@ impl GroupStore {
     ) -> Result<GroupStore, StoreError> {
         let (group, knows, snapshots) = (config.group, config.knows, &config.snapshots);
         let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
-        let mut log = LogStore::new(group, wal.clone(), &recovered, peers.me.recorder_of(group))?;
+        let recorder = peers.me.recorder_of(group);
+        let mut log = LogStore::new(config.me, group, wal.clone(), &recovered, recorder)?;
         let disk_times = peers.me.disk_times.clone();
         let guard = VoteGuard::find(group, wal.clone(), &recovered, log.last(), disk_times).await?;
         let snapshot_store = SnapshotStore::open(world, group, snapshots, background);
@@ -197,6 +198,7 @@ async fn repair_entries<W: World>(
         repair.fetch(free_bytes.unwrap_or(0)).await?;
     }
     Ok(LogStore::new(
+        peers.me.node,
         group,
         wal.clone(),
         log,

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
-use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -23,7 +23,7 @@ use zonemq_queue::state::garbage::Garbage;
 use zonemq_queue::time::Millis;
 use zonemq_recording::{EventKind, Recorder};
 
-use crate::applied::{Applied, AppliedBytes, AppliedState, EntryEvents};
+use crate::applied::{Applied, AppliedBytes, AppliedState, EntryEvents, applied_index};
 use crate::background::background_drop::BackgroundDrop;
 use crate::clock::queue_time::QueueTime;
 use crate::snapshots::file::{Snapshot, SnapshotError, SnapshotFile, UnsupportedRules};
@@ -115,6 +115,37 @@ impl StateMachine {
         raises.collect()
     }
 
+    /// Applies one entry, and passes on its replies and events.
+    async fn apply_and_notify(
+        &mut self,
+        entry: LogEntry,
+        responder: Option<ApplyResponder<TypeConfig>>,
+    ) -> io::Result<()> {
+        let began = Instant::now();
+        let done = self.apply_entry(entry)?;
+        self.busy += began.elapsed();
+        let is_proposed_here = responder.is_some();
+        if let Some(responder) = responder {
+            responder.send(done.replies);
+        }
+        if !done.garbage.is_empty() {
+            self.background_drop.free(done.garbage);
+        }
+        if !done.events.is_empty() {
+            let events = EntryEvents {
+                events: done.events,
+                is_proposed_here,
+            };
+            // The receiver is closed only when the node stops.
+            let _ = self.watchers.events.send(events).await;
+        }
+        if self.busy >= TIME_SLICE {
+            self.busy = Duration::ZERO;
+            yield_now().await;
+        }
+        Ok(())
+    }
+
     /// Applies one entry, and returns the replies for the leader's clients.
     fn apply_entry(&self, entry: LogEntry) -> io::Result<command::Applied> {
         let decoded = match &entry.payload {
@@ -164,39 +195,23 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok((applied.last_applied, applied.membership.clone()))
     }
 
-    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
+    async fn apply<Strm>(&mut self, mut markers: Strm) -> Result<(), io::Error>
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let mut next = applied_index(&self.applied).map_or(0, |last| last + 1);
         let mut last = None;
-        while let Some((entry, responder)) = entries.try_next().await? {
-            last = Some(entry.log_id.index);
-            let entry = self.log.with_payload(entry).await?;
-            let began = Instant::now();
-            let done = self.apply_entry(entry)?;
-            self.busy += began.elapsed();
-            let is_proposed_here = responder.is_some();
-            if let Some(responder) = responder {
-                responder.send(done.replies);
+        // These are only markers: see `log_store/replay.rs`.
+        while let Some((marker, mut responder)) = markers.try_next().await? {
+            let through = marker.log_id.index;
+            while next <= through {
+                for entry in self.log.step(next..through + 1).await? {
+                    let responder = responder.take_if(|_| next == through);
+                    self.apply_and_notify(entry, responder).await?;
+                    next += 1;
+                }
             }
-            if !done.garbage.is_empty() {
-                self.background_drop.free(done.garbage);
-            }
-            if !done.events.is_empty() {
-                // The receiver is closed only when the node stops.
-                let _ = self
-                    .watchers
-                    .events
-                    .send(EntryEvents {
-                        events: done.events,
-                        is_proposed_here,
-                    })
-                    .await;
-            }
-            if self.busy >= TIME_SLICE {
-                self.busy = Duration::ZERO;
-                yield_now().await;
-            }
+            last = Some(through);
         }
         if let Some(last) = last {
             self.watchers.recorder.record(EventKind::Applied(last));

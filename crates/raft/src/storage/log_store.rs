@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, TryStreamExt, stream};
+use futures_util::Stream;
 use in_memory::{Log, TAIL_BYTES, payload_bytes};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
@@ -28,7 +28,7 @@ use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFa
 
 use crate::codec::{self, DecodeError};
 use crate::storage::entry::{self, EntrySummary};
-use crate::types::{LogEntry, LogId, NO_NODE, TypeConfig, Vote};
+use crate::types::{LogEntry, LogId, NO_NODE, NodeId, TypeConfig, Vote};
 
 /// The entries of one append request are limited to this size, but there is always at least one.
 const READ_BYTES: usize = 2 << 20;
@@ -58,6 +58,7 @@ impl From<ReadLogError> for io::Error {
 /// The log of one group. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct LogStore {
+    me: NodeId,
     group: GroupId,
     wal: Wal,
     log: Arc<Mutex<Log>>,
@@ -87,6 +88,7 @@ fn log_id(entry: EntryId) -> LogId {
 impl LogStore {
     /// Creates the log of a group from what was recovered.
     pub(crate) fn new(
+        me: NodeId,
         group: GroupId,
         wal: Wal,
         recovered: &RecoveredGroup,
@@ -102,6 +104,7 @@ impl LogStore {
             recorder.record(EventKind::Opened(last.index));
         }
         Ok(LogStore {
+            me,
             group,
             wal,
             log: Arc::new(Mutex::new(log)),
@@ -279,18 +282,13 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    /// The entries to apply. Some may lack their payloads: see [`replay`].
+    /// openraft collects all of this stream, so it has only markers of the entries to apply: see [`replay`].
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> impl Stream<Item = io::Result<LogEntry>> + OptionalSend {
-        let (log, (from, until)) = (&*self, bounds(&range));
-        let parts = stream::try_unfold(from, move |next| async move {
-            let read = log.read(next, until, READ_BYTES).await?;
-            let after = next + read.len() as u64;
-            io::Result::Ok((after > next).then(|| (stream::iter(read.into_iter().map(Ok)), after)))
-        });
-        parts.try_flatten().map_ok(replay::defer_payloads())
+        let (from, until) = bounds(&range);
+        self.markers(from..until)
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -393,7 +391,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let (until, truncations) = {
             let mut log = self.locked();
             for entry in entries {
-                log.push(entry);
+                log.push(entry, self.me);
             }
             (log.next_index(), log.truncations)
         };

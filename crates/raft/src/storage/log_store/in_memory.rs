@@ -1,11 +1,12 @@
 //! The part of a group's log that is in memory: its latest entries and its bounds.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::time::Duration;
 
 use openraft::EntryPayload;
 
-use crate::types::{LogEntry, LogId, Vote};
+use crate::types::{LogEntry, LogId, NodeId, Vote};
 
 /// The latest entries are kept in memory up to this size at most. Entries that are not durable yet are always kept.
 pub(super) const TAIL_BYTES: usize = 16 << 20;
@@ -30,6 +31,8 @@ pub(super) struct Log {
     pub(super) durable_until: u64,
     /// How often the log was truncated. An append from before a truncation does not make the new entries durable.
     pub(super) truncations: u64,
+    /// The entries that this process has appended as a leader, in order, until they are committed. Few are in flight.
+    proposed: VecDeque<u64>,
 }
 
 pub(super) fn payload_bytes(entry: &LogEntry) -> usize {
@@ -62,16 +65,27 @@ impl Log {
         self.last.map_or(0, |last| last.index + 1)
     }
 
-    pub(super) fn push(&mut self, entry: LogEntry) {
+    pub(super) fn push(&mut self, entry: LogEntry, me: NodeId) {
         if let Some(last) = self.last {
             assert_eq!(entry.log_id.index, last.index + 1, "a gap in the log");
         } else {
             self.first = entry.log_id.index;
         }
+        // openraft stores the vote of a leader before the first of its entries.
+        if self.vote.is_none_or(|vote| vote.leader_id.voted_for == me) {
+            self.proposed.push_back(entry.log_id.index);
+        }
         self.tail_bytes += memory_bytes(&entry);
         self.last = Some(entry.log_id);
         self.tail.push_back(entry);
         self.shorten_tail();
+    }
+
+    /// Returns those of these entries that this process has proposed, and forgets them and all earlier ones.
+    pub(super) fn take_proposed(&mut self, entries: &Range<u64>) -> Vec<u64> {
+        let count = self.proposed.partition_point(|index| *index < entries.end);
+        let taken = self.proposed.drain(..count);
+        taken.filter(|index| entries.contains(index)).collect()
     }
 
     /// Entries below `until` are durable, if the log was not truncated since they were appended. Returns the index
@@ -110,6 +124,7 @@ impl Log {
         let kept = self.tail.partition_point(|entry| entry.log_id.index < next);
         let removed = self.tail.split_off(kept);
         self.tail_bytes -= removed.iter().map(memory_bytes).sum::<usize>();
+        self.proposed.retain(|index| *index < next);
         self.truncations += 1;
         self.durable_until = self.durable_until.min(next);
         self.last = last;

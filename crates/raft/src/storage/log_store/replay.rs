@@ -1,82 +1,146 @@
-//! Bounds the memory of entries that wait to be applied.
+//! Hands committed entries to the state machine in steps of bounded size.
 //!
-//! openraft collects all committed entries before it applies the first. After a restart, they are the whole log behind
-//! the snapshot. So it gets large entries without their payloads, and the state machine reads each when its turn has
-//! come. It is still in the log then: a committed entry is removed only once a snapshot includes it.
+//! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the whole
+//! log behind the snapshot, and even entries without payloads could take more memory than the state. So it gets only
+//! *markers*: the entries for which it may hold a responder, and the last one. The state machine reads the log up to each
+//! marker itself. The entries are still there: a committed entry is removed only once a snapshot includes it.
 
 use std::io;
+use std::ops::Range;
 
-use bytes::Bytes;
+use futures_util::{Stream, StreamExt, stream};
 use openraft::EntryPayload;
+use zonemq_bug_injection::{Limit, limit};
 
-use super::in_memory::payload_bytes;
-use super::{LogStore, READ_BYTES};
-use crate::types::{LogEntry, Payload};
+use super::LogStore;
+use crate::types::LogEntry;
 
-/// More than is committed at once in normal operation, where no entry should be read twice.
-const COLLECTED_BYTES: usize = 8 << 20;
-/// Reading smaller entries twice would slow down a start. They fill the log slowly, so snapshots keep up with them.
-const LARGE_BYTES: usize = 16 << 10;
-
-/// Empties large payloads after the first [`COLLECTED_BYTES`]. An encoded batch is never empty.
-pub(super) fn defer_payloads() -> impl FnMut(LogEntry) -> LogEntry {
-    let mut collected = 0;
-    move |mut entry| {
-        if collected < COLLECTED_BYTES {
-            collected += payload_bytes(&entry);
-        } else if let EntryPayload::Normal(payload) = &mut entry.payload
-            && payload.0.len() >= LARGE_BYTES
-        {
-            *payload = Payload(Bytes::new());
-        }
-        entry
-    }
-}
+/// All groups of a node may hold a step at the same time.
+const STEP_BYTES: usize = 512 << 10;
 
 impl LogStore {
-    /// Returns a committed entry with its payload. Fails if that was deferred and cannot be read.
-    pub(crate) async fn with_payload(&self, entry: LogEntry) -> io::Result<LogEntry> {
-        if !matches!(&entry.payload, EntryPayload::Normal(payload) if payload.0.is_empty()) {
-            return Ok(entry);
+    /// The markers of these committed entries. Each range must follow the one before.
+    pub(super) fn markers(&self, entries: Range<u64>) -> impl Stream<Item = io::Result<LogEntry>> {
+        let mut indexes = self.locked().take_proposed(&entries);
+        let last = entries.last();
+        indexes.extend(last.filter(|last| indexes.last() != Some(last)));
+        stream::iter(indexes).then(move |index| async move {
+            let mut marker = self.step(index..index + 1).await?.swap_remove(0);
+            // The reply to a proposal names its members, but not its batch.
+            if let EntryPayload::Normal(_) = marker.payload {
+                marker.payload = EntryPayload::Blank;
+            }
+            Ok(marker)
+        })
+    }
+
+    /// The first of these committed entries, at least one. Fails if they cannot be read.
+    pub(crate) async fn step(&self, entries: Range<u64>) -> io::Result<Vec<LogEntry>> {
+        let bytes = limit(Limit::BytesInAnApplyStep, STEP_BYTES);
+        let read = self.read(entries.start, entries.end, bytes).await?;
+        if read.is_empty() {
+            let missing = format!("the committed entry {} is not in the log", entries.start);
+            return Err(io::Error::other(missing));
         }
-        let id = entry.log_id;
-        let read = self.read(id.index, id.index + 1, READ_BYTES).await?.pop();
-        read.ok_or_else(|| io::Error::other(format!("the committed entry {id} is not in the log")))
+        Ok(read)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use futures_util::TryStreamExt;
     use openraft::RaftLogReader;
-    use openraft::storage::RaftLogStorageExt;
+    use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
+    use zonemq_queue::command::Command;
+    use zonemq_queue::messages::identity::Identity;
+    use zonemq_queue::state::State;
+    use zonemq_queue::testing;
+    use zonemq_queue::time::Millis;
 
+    use super::super::in_memory::payload_bytes;
     use super::*;
+    use crate::applied;
+    use crate::storage::entry::encode_batch;
     use crate::test_node::TestNode;
-    use crate::types::LogId;
+    use crate::types::{LogId, Membership, NodeId, Vote};
+
+    /// Appends entries of a leader. The log is that of node 1.
+    async fn append(log: &mut LogStore, term: u64, leader: NodeId, indexes: Range<u64>) {
+        let vote = Vote::new_committed(term, leader);
+        log.save_vote(&vote).await.unwrap();
+        let entries: Vec<_> = indexes.map(|index| entry(term, index)).collect();
+        log.blocking_append(entries).await.unwrap();
+    }
+
+    /// Each entry after the first two adds a message.
+    fn entry(term: u64, index: u64) -> LogEntry {
+        let queue = testing::queue_key("orders");
+        let batch = |command| {
+            let batch = testing::batch(Millis(index), index, command);
+            let identity = || Identity::derived(index.into(), 0, 0);
+            EntryPayload::Normal(encode_batch(batch, identity))
+        };
+        let payload = match index {
+            0 => EntryPayload::Membership(Membership::new_with_defaults(
+                vec![BTreeSet::from([1])],
+                [],
+            )),
+            1 => batch(testing::create_queue(queue)),
+            _ => {
+                let messages = vec![testing::message(vec![b'x'; 1000])];
+                batch(Command::SendMessages { queue, messages })
+            }
+        };
+        let log_id = LogId::new_term_index(term, index);
+        LogEntry { log_id, payload }
+    }
+
+    async fn collected(log: &mut LogStore, entries: Range<u64>) -> Vec<LogEntry> {
+        let stream = log.entries_stream(entries).await;
+        stream.try_collect().await.unwrap()
+    }
 
     #[tokio::test]
     async fn long_log_is_applied_whole_without_being_in_memory_at_once() {
         let node = TestNode::start().await;
-        let mut log = node.store().await.log;
-        let entry = |index: u8| LogEntry {
-            log_id: LogId::new_term_index(1, index.into()),
-            payload: match index % 7 {
-                0 => EntryPayload::Blank,
-                // The first byte marks a batch.
-                _ => {
-                    EntryPayload::Normal(Payload([vec![1], vec![index; 512 << 10]].concat().into()))
-                }
-            },
-        };
-        log.blocking_append((0..40).map(entry)).await.unwrap();
+        let mut store = node.store().await;
+        append(&mut store.log, 1, 2, 0..2002).await;
+        store.log.limit_tail(0);
 
-        let collected: Vec<_> = log.entries_stream(0..40).await.try_collect().await.unwrap();
-        assert_eq!(collected.len(), 40);
-        let bytes: usize = collected.iter().map(payload_bytes).sum();
-        assert!(bytes < COLLECTED_BYTES + (1 << 20), "{bytes}");
-        for (index, collected) in (0..).zip(collected) {
-            assert_eq!(log.with_payload(collected).await.unwrap(), entry(index));
+        let step = store.log.step(0..2002).await.unwrap();
+        assert!(step.iter().map(payload_bytes).sum::<usize>() <= STEP_BYTES);
+        let markers = collected(&mut store.log, 0..2002).await;
+        assert_eq!(markers.iter().map(payload_bytes).collect::<Vec<_>>(), [0]);
+
+        let markers = stream::iter(markers.into_iter().map(|it| Ok((it, None))));
+        store.machine.apply(markers).await.unwrap();
+        assert_eq!(applied::applied_index(&store.applied), Some(2001));
+        assert_eq!(applied::read(&store.applied, State::messages), 2000);
+    }
+
+    #[tokio::test]
+    async fn every_own_proposal_that_is_still_in_the_log_has_a_marker_for_its_reply() {
+        let node = TestNode::start().await;
+        let mut log = node.store().await.log;
+        append(&mut log, 1, 1, 0..1).await;
+        append(&mut log, 2, 2, 1..10).await;
+        append(&mut log, 3, 1, 10..15).await;
+        let kept = LogId::new_term_index(3, 11);
+        log.truncate_after(Some(kept)).await.unwrap();
+        append(&mut log, 4, 3, 12..20).await;
+        append(&mut log, 5, 1, 20..22).await;
+
+        assert_eq!(collected(&mut log, 0..1).await, [entry(1, 0)]);
+        for (entries, expected) in [
+            (1..11, vec![10]),
+            (11..16, vec![11, 15]),
+            (16..22, vec![20, 21]),
+        ] {
+            let markers = collected(&mut log, entries).await;
+            let indexes: Vec<u64> = markers.iter().map(|it| it.log_id.index).collect();
+            assert_eq!(indexes, expected);
         }
     }
 }
