@@ -10,6 +10,8 @@ use crate::prediction::names;
 pub const WARNING_PERCENT: u64 = 65;
 /// From here on, the largest queues take no messages. At 100, none does.
 pub const REFUSAL_PERCENT: u64 = 80;
+/// Below this, such a queue takes messages slowly if it is being consumed.
+pub const SLOWDOWN_END_PERCENT: u64 = 95;
 
 /// The memory of a node, in its status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +101,11 @@ impl MemoryUse {
             Some(count @ 2..) => format!("Sends to the {count} largest queues are refused."),
             _ => format!("From {REFUSAL_PERCENT} % on a majority of the nodes, sends to the largest queues are refused."),
         });
+        if fullest.refused_queues > 0 && fullest.percent() < SLOWDOWN_END_PERCENT {
+            sentences.push(format!(
+                "Up to {SLOWDOWN_END_PERCENT} %, sends to a queue that is being consumed are slowed down instead."
+            ));
+        }
         let largest = &fullest.largest_queues;
         let queues = largest.iter().filter(|it| it.subscription.is_none());
         let queues: Vec<_> = queues
@@ -154,6 +161,7 @@ mod tests {
             assert!(said(65, 0).contains(part), "{part}");
         }
         assert!(said(85, 3).contains("Sends to the 3 largest queues are refused."));
+        assert!(said(94, 1).contains("slowed down") && !said(95, 1).contains("slowed down"));
     }
 
     #[test]

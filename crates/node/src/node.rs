@@ -67,6 +67,7 @@ use crate::secrets::cluster_secrets;
 use crate::setup::hints;
 use crate::slow_zones::{leaders, measurements};
 use crate::space::disk::DiskMonitor;
+use crate::space::slowdown::Slowdown;
 use crate::spread::{readings, repair};
 use crate::startup::Startup;
 use crate::status::context::StatusContext;
@@ -213,6 +214,7 @@ impl Node {
             disk_monitor: disk_monitor.clone(),
             lacks_disk_space: Arc::default(),
             memory: Arc::default(),
+            slowdown: Arc::new(Slowdown::new(config.memory_budget, config.request_timeout)),
             replies: BodyMemory::new(config.memory_budget.bodies_bytes()),
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),

@@ -162,7 +162,10 @@ impl Coordinator {
     fn forget_refusals(&self) {
         let mut known = self.service.memory.reports.lock();
         let others = known.iter_mut().filter(|(node, _)| **node != self.me);
-        others.for_each(|(_, it)| it.refused.clear());
+        for (_, report) in others {
+            report.refused.clear();
+            report.slowed.clear();
+        }
     }
 
     /// Applies the leader's decision.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
-use zonemq_admin::memory::{LargeQueue, MemoryUse, WARNING_PERCENT};
+use zonemq_admin::memory::{LargeQueue, MemoryUse, SLOWDOWN_END_PERCENT, WARNING_PERCENT};
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Pause};
@@ -134,17 +134,15 @@ impl Check {
         let mut refused = Refused::default();
         if levels.0.values().any(|it| it.now >= WARNING_PERCENT) {
             own.refused = self.choose(&groups, &levels, &mut refused, &mut usage);
+            own.slowed = self.slowed(&own.refused, &refused);
+            reports.insert(me, own.clone());
         }
-        // What this node stores itself, it knows better than any report.
         let is_stored = |queue: &QueueKey| {
             groups
                 .iter()
                 .any(|it| it.read(|state| state.delay(queue).is_some()))
         };
-        let reported = reports.values().flat_map(|it| &it.refused);
-        refused
-            .queues
-            .extend(reported.filter(|it| !is_stored(it)).cloned());
+        refused.add_reported(&reports, is_stored);
         self.log(&usage);
         let pause = check_pause(&reports, &levels);
         self.monitor.set_refused(refused);
@@ -251,6 +249,10 @@ impl Check {
         queues.retain(|(_, it)| is_refused(it.bytes, it.level));
         let nearly_full = queues.iter().filter(|(_, it)| it.level >= SOURCES_PERCENT);
         refused.with_sources = nearly_full.map(|(key, _)| key.clone()).collect();
+        let with_room = queues
+            .iter()
+            .filter(|(_, it)| it.level < SLOWDOWN_END_PERCENT);
+        refused.with_room = with_room.map(|(key, _)| key.clone()).collect();
         usage.refused_queues = (queues.len() + refused.topics.len()) as u64;
         usage.refuses_all = !refused.groups.is_empty();
         let is_sharded = self.router.groups.is_sharded();
@@ -263,6 +265,16 @@ impl Check {
             .queues
             .extend(queues.into_iter().map(|(key, _)| key));
         reported
+    }
+
+    /// Those of these refused queues whose sends are slowed down instead.
+    fn slowed(&self, queues: &[QueueKey], refused: &Refused) -> Vec<QueueKey> {
+        let is_slowed = |queue: &&QueueKey| {
+            let mut replicas = self.router.groups.replicas();
+            refused.with_room.contains(*queue)
+                && replicas.any(|it| it.group.read(|state| it.is_consumed(state, queue)))
+        };
+        queues.iter().filter(is_slowed).cloned().collect()
     }
 
     /// Refusals begin and end many times a second while consumers work, so only the first is logged.

@@ -6,6 +6,7 @@ pub(crate) mod arrivals;
 pub(crate) mod bootstrap_barrier;
 pub(crate) mod expirations;
 pub(crate) mod long_polling;
+mod memory_pressure;
 pub(crate) mod message_counts;
 pub(crate) mod message_events;
 pub(crate) mod message_moves;

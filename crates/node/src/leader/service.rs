@@ -36,6 +36,7 @@ use crate::policies::authorizer::{Authorizer, States};
 use crate::policies::new_policy::NewPolicy;
 use crate::space::disk::DiskMonitor;
 use crate::space::memory::MemoryMonitor;
+use crate::space::slowdown::Slowdown;
 
 /// A publish whose commit has taken this long does not wait for its copies in other groups, which will be slow too: it could
 /// time out although it is stored.
@@ -56,6 +57,7 @@ pub(crate) struct LeaderService {
     /// Whether too few voters of this queue group have free space.
     pub(crate) lacks_disk_space: Arc<AtomicBool>,
     pub(crate) memory: Arc<MemoryMonitor>,
+    pub(crate) slowdown: Arc<Slowdown>,
     /// The received messages that this node reads as a leader, until they have left for the node of their client.
     pub(crate) replies: BodyMemory,
     pub(crate) message_counters: MessageCounters,
@@ -149,6 +151,12 @@ impl LeaderService {
             if let Some(reply) = Box::pin(self.reply_of_partition(known, &request)).await? {
                 return Ok(LeaderReply::Done(reply));
             }
+        }
+        // Before the load is measured: a queue that is slowed down is not busy.
+        if !self.has_memory_for(&request).await {
+            // A deposed leader does not know of a purge.
+            self.confirm_leadership().await?;
+            return Ok(LeaderReply::Done(Err(CommandError::MemoryFull)));
         }
         self.topic_counts.forget_if_deleted_by(&request.command);
         let counted = self.counted(&request.command);
@@ -334,11 +342,6 @@ impl LeaderService {
                 if self.refuses_sends() =>
             {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
-            }
-            _ if self.memory.refuses(&request, &self.group) => {
-                // A deposed leader does not know of a purge.
-                self.confirm_leadership().await?;
-                Ok(LeaderReply::Done(Err(CommandError::MemoryFull)))
             }
             Command::SendMessages { .. } => {
                 self.propose_encrypted(request).await.map(LeaderReply::Done)

@@ -1,5 +1,8 @@
 //! Metrics of the memory budget.
 
+use std::sync::atomic::Ordering::Relaxed;
+
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
@@ -13,6 +16,7 @@ pub(super) struct MemoryMetrics {
     capacity: Gauge,
     used: Gauge,
     refuses_sends: Gauge,
+    slowed_sends: Counter,
     largest_queues: Family<[(&'static str, String); 3], Gauge>,
 }
 
@@ -31,6 +35,11 @@ impl MemoryMetrics {
                 "memory_refuses_sends",
                 "1 if some queues take no messages for lack of memory",
             ),
+            slowed_sends: metric(
+                registry,
+                "memory_slowed_sends",
+                "Sends and publishes that had to wait for lack of memory",
+            ),
             largest_queues: metric_in(
                 Unit::Bytes,
                 registry,
@@ -40,7 +49,8 @@ impl MemoryMetrics {
         }
     }
 
-    pub(super) fn read(&self, memory: &MemoryUse) {
+    pub(super) fn read(&self, memory: &MemoryUse, slowed_sends: u64) {
+        self.slowed_sends.inner().store(slowed_sends, Relaxed);
         self.budget.set(gauge_value(memory.budget_bytes));
         self.capacity.set(gauge_value(memory.capacity_bytes));
         self.used.set(gauge_value(memory.used_bytes));

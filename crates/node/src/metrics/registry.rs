@@ -280,7 +280,9 @@ impl Metrics {
         self.disk_free.set(gauge_value(disk.free_bytes()));
         let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
-        self.memory.read(&groups.of_cluster().memory.own.lock());
+        let slowed = groups.of_cluster().slowdown.slowed();
+        self.memory
+            .read(&groups.of_cluster().memory.own.lock(), slowed);
         self.active_faults.set(gauge_value(active_faults as u64));
         // Each group has a time of its own.
         let offsets = groups

@@ -15,6 +15,7 @@ use zonemq_admin::memory::MemoryUse;
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 use zonemq_queue::command::{Command, Request};
 use zonemq_queue::ids::{QueueKey, TopicKey};
+use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId};
 
 use super::memory_levels::Levels;
@@ -34,6 +35,9 @@ pub(crate) struct MemoryReport {
     pub(crate) unwritten_bytes: u64,
     /// With queue groups: the largest queues that it refuses as their leader, for the topics of other groups.
     pub(crate) refused: Vec<QueueKey>,
+    /// Those of them for which it slows down instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) slowed: Vec<QueueKey>,
 }
 
 /// The reports of all nodes, which the leader of the cluster's own group collects and passes on.
@@ -49,6 +53,94 @@ pub(crate) struct Refused {
     pub(crate) with_sources: BTreeSet<QueueKey>,
     /// With all their queues and topics.
     pub(crate) groups: BTreeSet<GroupId>,
+    /// Those of `queues` that take messages slowly if they are being consumed.
+    pub(crate) with_room: BTreeSet<QueueKey>,
+    /// Queues that the leaders of other groups know to be consumed.
+    consumed: BTreeSet<QueueKey>,
+}
+
+/// What happens to a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Accept,
+    /// It is accepted after [a wait](super::slowdown).
+    SlowDown,
+    Refuse,
+}
+
+impl Refused {
+    /// Adds what the leaders of queue groups report. What this node stores itself, it knows better than any report.
+    pub(crate) fn add_reported(
+        &mut self,
+        reports: &MemoryReports,
+        is_stored: impl Fn(&QueueKey) -> bool,
+    ) {
+        // The partitions of a spread queue have several leaders, and the strictest counts.
+        let mut has_room: BTreeMap<&QueueKey, bool> = BTreeMap::new();
+        for report in reports.values() {
+            let slowed: BTreeSet<&QueueKey> = report.slowed.iter().collect();
+            for queue in report.refused.iter().filter(|it| !is_stored(it)) {
+                *has_room.entry(queue).or_insert(true) &= slowed.contains(queue);
+            }
+            self.consumed.extend(slowed.into_iter().cloned());
+        }
+        for (queue, has_room) in has_room {
+            self.queues.insert(queue.clone());
+            self.with_room.extend(has_room.then(|| queue.clone()));
+        }
+    }
+
+    /// Dead letters and other deliveries between groups are acknowledged already, and always pass.
+    fn verdict(
+        &self,
+        command: &Command,
+        group: GroupId,
+        state: &State,
+        is_consumed: impl Fn(&QueueKey) -> bool,
+    ) -> Verdict {
+        let of_queue = |queue: &QueueKey| {
+            let target = state.redrive_target(queue);
+            let causes = [
+                self.queues.get(queue),
+                target.and_then(|it| self.with_sources.get(it)),
+            ];
+            if causes == [None, None] {
+                Verdict::Accept
+            } else if causes
+                .into_iter()
+                .flatten()
+                .all(|it| self.with_room.contains(it))
+                && (self.consumed.contains(queue) || is_consumed(queue))
+            {
+                Verdict::SlowDown
+            } else {
+                Verdict::Refuse
+            }
+        };
+        match command {
+            Command::SendMessages { .. } | Command::Publish { .. }
+                if self.groups.contains(&group) =>
+            {
+                Verdict::Refuse
+            }
+            Command::SendMessages { queue, .. } => of_queue(queue),
+            Command::Publish { topic, .. } if self.topics.contains(&**topic) => Verdict::Refuse,
+            Command::Publish { topic, messages } => {
+                let has_copy = |verdict: &Verdict| {
+                    let is_candidate = |queue: &QueueKey| of_queue(queue) == *verdict;
+                    state
+                        .matching_queues(topic, messages, is_candidate)
+                        .next()
+                        .is_some()
+                };
+                let worst = [Verdict::Refuse, Verdict::SlowDown]
+                    .into_iter()
+                    .find(has_copy);
+                worst.unwrap_or(Verdict::Accept)
+            }
+            _ => Verdict::Accept,
+        }
+    }
 }
 
 /// The results of the last [check](crate::full_nodes::memory_check).
@@ -70,34 +162,25 @@ impl MemoryMonitor {
             .store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
     }
 
-    /// Whether a request would add a message for which there is no memory. Dead letters and other deliveries between
-    /// groups are acknowledged already, and always pass.
-    pub(crate) fn refuses(&self, request: &Request, group: &Group) -> bool {
-        if !self.is_any_refused.load(Relaxed) {
-            return false;
-        }
+    /// Whether any request may lack memory.
+    pub(crate) fn is_any_refused(&self) -> bool {
+        self.is_any_refused.load(Relaxed)
+    }
+
+    /// Whether there is memory for the messages that a request would add. A repetition adds none.
+    pub(crate) fn verdict(
+        &self,
+        request: &Request,
+        group: &Group,
+        is_consumed: impl Fn(&State, &QueueKey) -> bool,
+    ) -> Verdict {
         let refused = self.refused.read();
-        let is_full = refused.groups.contains(&group.id());
         group.read(|state| {
-            let is_refused = |queue: &QueueKey| {
-                refused.queues.contains(queue)
-                    || state
-                        .redrive_target(queue)
-                        .is_some_and(|it| refused.with_sources.contains(it))
-            };
-            let adds_too_much = match &request.command {
-                Command::SendMessages { queue, .. } => is_full || is_refused(queue),
-                Command::Publish { topic, messages } => {
-                    is_full
-                        || refused.topics.contains(&**topic)
-                        || state
-                            .matching_queues(topic, messages, is_refused)
-                            .next()
-                            .is_some()
-                }
-                _ => false,
-            };
-            adds_too_much && !state.has_reply(request.id)
+            if state.has_reply(request.id) {
+                return Verdict::Accept;
+            }
+            let is_consumed = |queue: &QueueKey| is_consumed(state, queue);
+            refused.verdict(&request.command, group.id(), state, is_consumed)
         })
     }
 
@@ -129,8 +212,82 @@ impl MemoryMonitor {
 
 #[cfg(test)]
 mod tests {
+    use Verdict::{Accept, Refuse, SlowDown};
+    use zonemq_queue::cluster::rules::RulesVersion;
+    use zonemq_queue::queues::attributes::Tags;
+    use zonemq_queue::testing::{self, LoggedState, queue_key};
+    use zonemq_queue::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
+
     use super::*;
     use crate::memory_budget::MemoryBudget;
+
+    fn keys<C: FromIterator<QueueKey>>(names: &[&str]) -> C {
+        names.iter().map(|name| queue_key(name)).collect()
+    }
+
+    /// For a send to `a`, and for a publish to `a` and `b`.
+    fn verdicts(refused: &Refused, consumed: &[&str]) -> [Verdict; 2] {
+        let mut logged = LoggedState::new(RulesVersion::NEWEST);
+        let topic = testing::topic_key("news");
+        let create = TopicCommand::Create {
+            topic: topic.clone(),
+            attributes: TopicAttributes::default(),
+            tags: Tags::new(),
+        };
+        let subscribe = |name| TopicCommand::Subscribe {
+            topic: topic.clone(),
+            queue: queue_key(name),
+            wanted: Box::default(),
+        };
+        for command in [create, subscribe("a"), subscribe("b")] {
+            logged.execute(Command::Topic(Box::new(command))).unwrap();
+        }
+        let message = testing::message("body");
+        let send = Command::SendMessages {
+            queue: queue_key("a"),
+            messages: vec![message.clone()],
+        };
+        let part = Part::Message;
+        let publish = Command::Publish {
+            topic: Box::new(topic),
+            messages: vec![Publication { message, part }],
+        };
+        let is_consumed = |queue: &QueueKey| consumed.contains(&queue.name.as_str());
+        [send, publish].map(|it| refused.verdict(&it, GroupId::CLUSTER, &logged.state, is_consumed))
+    }
+
+    #[test]
+    fn request_is_slowed_down_if_all_its_full_queues_are_consumed_and_have_room() {
+        let refused = |queues, with_room| Refused {
+            queues: keys(queues),
+            with_room: keys(with_room),
+            ..Refused::default()
+        };
+        let (none, a, b, both): (&[&str], &[&str], &[&str], &[&str]) =
+            (&[], &["a"], &["b"], &["a", "b"]);
+        assert_eq!(verdicts(&refused(none, none), both), [Accept, Accept]);
+        assert_eq!(verdicts(&refused(a, a), a), [SlowDown, SlowDown]);
+        assert_eq!(verdicts(&refused(b, b), b), [Accept, SlowDown]);
+        assert_eq!(verdicts(&refused(a, a), b), [Refuse, Refuse]);
+        assert_eq!(verdicts(&refused(a, none), a), [Refuse, Refuse]);
+        assert_eq!(verdicts(&refused(both, both), a), [SlowDown, Refuse]);
+    }
+
+    #[test]
+    fn publish_to_a_queue_on_other_nodes_is_slowed_down_if_all_its_leaders_slow_down() {
+        let publish = |slowed: [&[&str]; 2]| {
+            let reports = slowed.map(|slowed| MemoryReport {
+                refused: keys(&["b"]),
+                slowed: keys(slowed),
+                ..MemoryReport::default()
+            });
+            let mut refused = Refused::default();
+            refused.add_reported(&(1..).zip(reports).collect(), |_| false);
+            verdicts(&refused, &[])[1]
+        };
+        assert_eq!(publish([&["b"], &["b"]]), SlowDown);
+        assert_eq!(publish([&["b"], &[]]), Refuse);
+    }
 
     #[test]
     fn small_node_returns_ten_large_messages_unless_a_backlog_takes_its_memory() {

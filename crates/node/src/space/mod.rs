@@ -4,3 +4,4 @@ pub(crate) mod decision;
 pub(crate) mod disk;
 pub(crate) mod memory;
 pub(crate) mod memory_levels;
+pub(crate) mod slowdown;

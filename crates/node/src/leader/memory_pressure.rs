@@ -1,0 +1,40 @@
+//! Slows down or refuses sends and publishes while the memory is nearly full, before they reach the backlog.
+
+use zonemq_queue::command::Request;
+use zonemq_queue::ids::QueueKey;
+use zonemq_queue::state::State;
+
+use super::service::LeaderService;
+use crate::space::memory::Verdict;
+use crate::space::slowdown;
+
+impl LeaderService {
+    /// Whether a request may be proposed, after waiting if it must.
+    pub(super) async fn has_memory_for(&self, request: &Request) -> bool {
+        match self.verdict(request) {
+            Verdict::Accept => true,
+            // Boxed, so that the future of other sends stays small. The memory may fill up meanwhile.
+            Verdict::SlowDown => {
+                Box::pin(self.slowdown.wait(&request.command)).await
+                    && self.verdict(request) != Verdict::Refuse
+            }
+            Verdict::Refuse => false,
+        }
+    }
+
+    fn verdict(&self, request: &Request) -> Verdict {
+        // A full disk has an error of its own.
+        if !self.memory.is_any_refused() || self.refuses_sends() {
+            return Verdict::Accept;
+        }
+        self.memory.verdict(request, &self.group, |state, queue| {
+            self.is_consumed(state, queue)
+        })
+    }
+
+    /// Whether this replica, whose state this is, knows that a queue is being consumed.
+    pub(crate) fn is_consumed(&self, state: &State, queue: &QueueKey) -> bool {
+        let last_receive = self.message_counters.last_receive(queue);
+        slowdown::is_consumed(state, queue, last_receive, self.group.time().now())
+    }
+}
