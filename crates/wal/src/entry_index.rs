@@ -64,6 +64,16 @@ struct Run {
     offsets: Vec<u32>,
 }
 
+impl Run {
+    /// Frees the capacity of a run that has stopped growing. It is copied, because the allocator does not shrink a block
+    /// that is more than half full.
+    fn trim(&mut self) {
+        if self.offsets.len() < self.offsets.capacity() {
+            self.offsets = self.offsets.as_slice().into();
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 struct GroupIndex {
     /// By the index of the first entry. Runs do not overlap.
@@ -194,7 +204,7 @@ impl EntryIndex {
                 let last = first + offsets.len() as u64;
                 group.kept.remove_range(first..last);
                 let segment = id;
-                group.runs.insert(first, Run { segment, offsets });
+                group.begin_run(first, Run { segment, offsets });
             }
             for (index, offset) in summary.kept {
                 let segment = id;
@@ -294,7 +304,15 @@ impl GroupIndex {
             return;
         }
         let offsets = vec![offset];
-        self.runs.insert(index, Run { segment, offsets });
+        self.begin_run(index, Run { segment, offsets });
+    }
+
+    /// Adds a run after all others.
+    fn begin_run(&mut self, first: u64, run: Run) {
+        if let Some(mut previous) = self.runs.last_entry() {
+            previous.get_mut().trim();
+        }
+        self.runs.insert(first, run);
     }
 
     fn truncate_from(&mut self, index: u64) {
@@ -348,6 +366,15 @@ mod tests {
         assert_eq!(found(&entries, 10), Some((1, 50)));
         assert_eq!(found(&entries, 7), None);
         assert_eq!(found(&entries, 12), None);
+    }
+
+    #[test]
+    fn entry_in_a_full_segment_takes_four_bytes() {
+        let records: Vec<_> = (0..=100).map(|index| (index, 7)).collect();
+        let entries = entries(&records);
+        let full = entries.groups[&GROUP].runs.range(..100);
+        let slots: usize = full.map(|(_, run)| run.offsets.capacity()).sum();
+        assert_eq!(slots, 100);
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! The locations of the retained parts of one group. A node that has copied a backlog has millions, and the writer waits
-//! for each operation, so none scans them all.
+//! The locations of the retained parts of one group: six bytes for each entry. A node that has copied a backlog has
+//! millions, and the writer waits for each operation, so none scans them all.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -7,76 +7,233 @@ use std::ops::{Range, RangeInclusive};
 use super::RecordLocation;
 use crate::segment::SegmentId;
 
+/// The number of indexes in a block. An insert moves at most this many slots.
+const BLOCK: u64 = 4096;
+
+/// The record of one entry.
+#[derive(Clone, Copy, Debug)]
+#[repr(C, packed(2))]
+struct Slot {
+    /// The position of the entry's index in its block.
+    position: u16,
+    offset: u32,
+}
+
+/// The records that one segment has of one block, by position. Entries without live data leave gaps, which cost nothing.
+#[derive(Debug, Default)]
+struct Run(Vec<Slot>);
+
+/// The first index of a block, and a segment.
+type RunKey = (u64, SegmentId);
+
 #[derive(Debug, Default)]
 pub(super) struct RetainedIndex {
-    by_index: BTreeMap<u64, RecordLocation>,
+    /// No run is empty, and an index is in at most one run.
+    runs: BTreeMap<RunKey, Run>,
     /// Covers the indexes in each segment. Parts are copied in the order of the log, so these rarely overlap.
     spans: BTreeMap<SegmentId, RangeInclusive<u64>>,
 }
 
+/// The first index of the block of an index, and the position in that block.
+fn split(index: u64) -> (u64, u16) {
+    let position = (index % BLOCK) as u16;
+    (index - u64::from(position), position)
+}
+
+/// The keys of all runs that may have these indexes.
+fn keys_of(indexes: RangeInclusive<u64>) -> RangeInclusive<RunKey> {
+    let (first, last) = indexes.into_inner();
+    (split(first).0, SegmentId(0))..=(split(last).0, SegmentId(u64::MAX))
+}
+
+impl Run {
+    fn find(&self, position: u16) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&position, |slot| slot.position)
+    }
+
+    fn insert(&mut self, slot: Slot) {
+        let slots = &mut self.0;
+        if slots.len() == slots.capacity() {
+            // Doubling would leave up to half of the memory unused.
+            slots.reserve_exact(slots.len() / 8 + 1);
+        }
+        let at = slots.partition_point(|it| it.position < slot.position);
+        slots.insert(at, slot);
+    }
+
+    fn remove(&mut self, block: u64, indexes: &RangeInclusive<u64>) {
+        let slots = &mut self.0;
+        let index = |slot: &Slot| block + u64::from(slot.position);
+        let from = slots.partition_point(|slot| index(slot) < *indexes.start());
+        let until = slots.partition_point(|slot| index(slot) <= *indexes.end());
+        slots.drain(from..until);
+        if slots.len() < slots.capacity() / 2 {
+            slots.shrink_to_fit();
+        }
+    }
+}
+
 impl RetainedIndex {
     pub(super) fn get(&self, index: u64) -> Option<RecordLocation> {
-        self.by_index.get(&index).copied()
+        let (_, position) = split(index);
+        let mut runs = self.runs.range(keys_of(index..=index));
+        runs.find_map(|(&(_, segment), run)| {
+            let offset = run.0[run.find(position).ok()?].offset;
+            Some(RecordLocation { segment, offset })
+        })
     }
 
     pub(super) fn insert(&mut self, index: u64, location: RecordLocation) {
-        self.by_index.insert(index, location);
-        let span = self.spans.entry(location.segment).or_insert(index..=index);
+        self.remove(index);
+        let RecordLocation { segment, offset } = location;
+        let (block, position) = split(index);
+        let run = self.runs.entry((block, segment)).or_default();
+        run.insert(Slot { position, offset });
+        let span = self.spans.entry(segment).or_insert(index..=index);
         *span = index.min(*span.start())..=index.max(*span.end());
     }
 
     pub(super) fn remove(&mut self, index: u64) {
-        self.by_index.remove(&index);
+        self.remove_all(&(index..=index));
     }
 
     pub(super) fn remove_range(&mut self, indexes: Range<u64>) {
-        self.by_index
-            .extract_if(indexes, |_, _| true)
-            .for_each(drop);
+        if !indexes.is_empty() {
+            self.remove_all(&(indexes.start..=indexes.end - 1));
+        }
+    }
+
+    fn remove_all(&mut self, indexes: &RangeInclusive<u64>) {
+        let emptied = self
+            .runs
+            .extract_if(keys_of(indexes.clone()), |(block, _), run| {
+                run.remove(*block, indexes);
+                run.0.is_empty()
+            });
+        emptied.for_each(drop);
     }
 
     pub(super) fn remove_segment(&mut self, id: SegmentId) {
         if let Some(span) = self.spans.remove(&id) {
-            self.by_index
-                .extract_if(span, |_, it| it.segment == id)
+            self.runs
+                .extract_if(keys_of(span), |(_, segment), _| *segment == id)
                 .for_each(drop);
         }
     }
 
     /// The indexes in a segment, in order, with their offsets.
     pub(super) fn in_segment(&self, id: SegmentId) -> impl Iterator<Item = (u64, u32)> {
-        let own = self.in_span(id).filter(move |(_, it)| it.segment == id);
-        own.map(|(index, location)| (*index, location.offset))
+        let own = self.in_span(id).filter(move |(key, _)| key.1 == id);
+        own.flat_map(|(&(block, _), run)| {
+            let slots = run.0.iter();
+            slots.map(move |slot| (block + u64::from(slot.position), slot.offset))
+        })
     }
 
-    fn in_span(&self, id: SegmentId) -> impl Iterator<Item = (&u64, &RecordLocation)> {
+    fn in_span(&self, id: SegmentId) -> impl Iterator<Item = (&RunKey, &Run)> {
         let span = self.spans.get(&id).cloned();
-        span.into_iter().flat_map(|span| self.by_index.range(span))
+        span.into_iter()
+            .flat_map(|span| self.runs.range(keys_of(span)))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
     use super::*;
+
+    fn location(segment: u64, offset: u64) -> RecordLocation {
+        RecordLocation {
+            segment: SegmentId(segment),
+            offset: u32::try_from(offset).unwrap(),
+        }
+    }
+
+    /// Counts the nodes of the map as half full.
+    fn bytes(retained: &RetainedIndex) -> usize {
+        let slots = |run: &Run| run.0.capacity() * size_of::<Slot>();
+        let runs = retained.runs.values();
+        runs.map(|run| slots(run) + 2 * size_of::<(RunKey, Run)>())
+            .sum()
+    }
 
     #[test]
     fn work_on_a_segment_touches_only_the_retained_parts_in_its_span() {
-        let location = |segment| RecordLocation {
-            segment: SegmentId(segment),
-            offset: 7,
-        };
         let mut retained = RetainedIndex::default();
-        for index in (0..1_000).rev() {
-            retained.insert(index, location(index / 5));
+        for block in (0..1_000).rev() {
+            retained.insert(block * BLOCK, location(block / 5, 7));
         }
         assert_eq!(retained.in_span(SegmentId(2)).count(), 5);
         assert_eq!(retained.in_span(SegmentId(200)).count(), 0);
-        retained.insert(11, location(200));
-        retained.remove_range(12..14);
+        retained.insert(11 * BLOCK, location(200, 7));
+        retained.remove_range(12 * BLOCK..14 * BLOCK);
         let left: Vec<_> = retained.in_segment(SegmentId(2)).collect();
-        assert_eq!(left, [(10, 7), (14, 7)]);
+        assert_eq!(left, [(10 * BLOCK, 7), (14 * BLOCK, 7)]);
         retained.remove_segment(SegmentId(2));
-        assert_eq!(retained.get(11), Some(location(200)));
-        assert_eq!((retained.by_index.len(), retained.spans.len()), (996, 200));
+        assert_eq!(retained.get(11 * BLOCK), Some(location(200, 7)));
+        assert_eq!((retained.runs.len(), retained.spans.len()), (996, 200));
+    }
+
+    #[test]
+    fn retained_index_agrees_with_a_map() {
+        for seed in 0..60_u64 {
+            let mut drawn = 0_u64;
+            let mut below = |limit: u64| {
+                drawn += 1;
+                BuildHasherDefault::<DefaultHasher>::default().hash_one((seed, drawn)) % limit
+            };
+            let width = [40, 3 * BLOCK][usize::from(seed % 2 == 0)];
+            let first = [0, BLOCK - 20, u64::MAX - width][(seed % 3) as usize];
+            let (mut retained, mut model) = (RetainedIndex::default(), BTreeMap::new());
+            for _ in 0..1_000 {
+                let (index, segment) = (first + below(width + 1), below(4));
+                match below(50) {
+                    0 => {
+                        retained.remove_segment(SegmentId(segment));
+                        model.retain(|_, it: &mut RecordLocation| it.segment.0 != segment);
+                    }
+                    1 | 2 => {
+                        let indexes = index..index.saturating_add(below(width / 2));
+                        model.retain(|index, _| !indexes.contains(index));
+                        retained.remove_range(indexes);
+                    }
+                    3..10 => {
+                        retained.remove(index);
+                        model.remove(&index);
+                    }
+                    _ => {
+                        let location = location(segment, below(1 << 32));
+                        retained.insert(index, location);
+                        model.insert(index, location);
+                    }
+                }
+                let own = model.iter().filter(|(_, it)| it.segment.0 == segment);
+                let own: Vec<_> = own.map(|(index, it)| (*index, it.offset)).collect();
+                let found: Vec<_> = retained.in_segment(SegmentId(segment)).collect();
+                assert_eq!(found, own, "seed {seed}");
+            }
+            for index in first..=first + width {
+                let expected = model.get(&index).copied();
+                assert_eq!(retained.get(index), expected, "seed {seed}");
+            }
+        }
+    }
+
+    #[test]
+    fn retained_entry_takes_at_most_eight_bytes_also_with_gaps_and_after_another_copy() {
+        const ENTRIES: u64 = 100_000;
+        for step in [1, 3, 20] {
+            let mut retained = RetainedIndex::default();
+            for entry in 0..ENTRIES {
+                retained.insert(entry * step, location(entry / 30_000, entry));
+            }
+            assert!(bytes(&retained) as u64 <= ENTRIES * 15 / 2, "{step}");
+            for entry in (0..ENTRIES).step_by(3) {
+                retained.insert(entry * step, location(9, entry));
+            }
+            (0..4).for_each(|segment| retained.remove_segment(SegmentId(segment)));
+            assert!(bytes(&retained) as u64 <= ENTRIES / 3 * 8, "{step}");
+        }
     }
 }
