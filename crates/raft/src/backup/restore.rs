@@ -17,7 +17,7 @@ use crate::codec;
 use crate::snapshots::file::{self, Assembly};
 use crate::snapshots::parts::{EntryContents, SnapshotMessage, retained};
 use crate::snapshots::store::path_of;
-use crate::storage::entry;
+use crate::storage::location_list::LocationList;
 use crate::transport::cluster_id;
 use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 
@@ -91,7 +91,8 @@ impl<F: DiskFile> CheckedBackup<F> {
     /// Reads the whole file, and changes nothing. Needs the memory that a node needs for these messages.
     pub async fn read(file: F, progress: &Progress) -> Result<CheckedBackup<F>, BackupError> {
         let mut pass = Pass::begin(&file, progress).await?;
-        let (mut groups, mut assembly, mut bodies) = (Vec::new(), Assembly::default(), Vec::new());
+        let (mut groups, mut assembly) = (Vec::new(), Assembly::default());
+        let mut bodies = LocationList::default();
         while let Some((_, part)) = pass.next().await? {
             let reader = &pass.reader;
             match part {
@@ -103,7 +104,7 @@ impl<F: DiskFile> CheckedBackup<F> {
                     let assembled = std::mem::take(&mut assembly).finish();
                     let (_, applied) = assembled.map_err(|it| reader.explain(it))?;
                     if std::mem::take(&mut bodies)
-                        != entry::in_log_order(applied.state.content_locations())
+                        != LocationList::in_log_order(applied.state.content_locations())
                     {
                         return Err(reader.damaged(&"message bodies are missing"));
                     }

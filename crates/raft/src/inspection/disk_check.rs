@@ -5,6 +5,7 @@ use crate::disk_times::ReportedDiskTimestamps;
 use crate::elections::machine::voter::Completeness;
 use crate::group::Group;
 use crate::storage::entry;
+use crate::storage::location_list::LocationList;
 use crate::types::NodeId;
 
 /// What could be read.
@@ -64,7 +65,8 @@ impl Group {
     }
 
     async fn check_contents(&self, found: &mut DiskCheck) {
-        let locations = self.read(|state| entry::in_log_order(state.content_locations()));
+        let locations = self.read(|state| LocationList::in_log_order(state.content_locations()));
+        let locations: Vec<_> = locations.into_iter().collect();
         let read = self.repair().log.contents_on_disk(&locations).await;
         for (location, read) in locations.iter().zip(read) {
             let problem = match entry::intact_content(read) {

@@ -13,6 +13,7 @@ use crate::codec::{self, DecodeError};
 use crate::notes::Note;
 use crate::snapshots::store;
 use crate::storage::entry;
+use crate::storage::location_list::LocationList;
 use crate::types::{LogId, NodeId, Payload, Vote};
 
 /// Entries are read together up to this size.
@@ -230,11 +231,11 @@ impl StoredGroup {
         applied: &AppliedState,
         progress: &Progress,
     ) {
-        let locations = entry::in_log_order(applied.state.content_locations());
+        let locations = LocationList::in_log_order(applied.state.content_locations());
         let bytes = locations.iter().map(|location| u64::from(location.length));
         self.content_bytes = bytes.sum();
         progress.add_total(self.content_bytes);
-        for of_one_entry in locations.chunk_by(|one, next| one.index == next.index) {
+        for of_one_entry in locations.into_entries() {
             let parts: Vec<_> = of_one_entry.iter().copied().map(entry::part_at).collect();
             let read = log.read_parts(group, &parts).await;
             for (location, read) in of_one_entry.iter().zip(read) {

@@ -62,7 +62,7 @@ impl DamagedLog {
     ) -> Option<DamagedLog> {
         let (wal, last) = (&repair.wal, repair.log.last());
         let missing_bodies = if wal.had_damage() {
-            repair.missing().len() as u64
+            repair.count_missing()
         } else {
             0
         };

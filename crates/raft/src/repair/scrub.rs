@@ -13,9 +13,9 @@ use crate::applied;
 use crate::background::{Pace, Worker};
 use crate::raft::{Raft, until_ended};
 use crate::snapshots::file::{self, FILE_HEADER_BYTES};
-use crate::storage::compaction::whole_entries;
 use crate::storage::content_repair::ContentRepair;
 use crate::storage::entry;
+use crate::storage::location_list::{LocationList, whole_entries};
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
@@ -162,15 +162,12 @@ impl Scrub {
         let mut segments: Vec<SegmentId> = sealed.iter().map(|segment| segment.id).collect();
         segments.push(self.wal.current_segment());
         for segments in segments.chunks(SEGMENTS_AT_A_TIME) {
-            let (mut all, mut done) = (self.locations_in(segments), 0);
-            while done < all.len() {
-                let next = whole_entries(&all[done..], READ_BYTES)
-                    .next()
-                    .unwrap_or_default();
-                done += next.len();
-                if self.check(next).await {
+            let mut entries = self.locations_in(segments).into_entries();
+            while let Some(next) = whole_entries(&mut entries, READ_BYTES) {
+                if self.check(&next).await {
                     // Their segment may be gone, and each further read from it would cost a scan.
-                    (all, done) = (self.repair.wanted_among(&all[done..]), 0);
+                    let rest = entries.flatten().collect();
+                    entries = self.repair.wanted_among(rest).into_entries();
                 }
                 self.pace.pause(PAUSE).await;
             }
@@ -178,13 +175,13 @@ impl Scrub {
     }
 
     /// The locations of the message bodies in these segments, in order.
-    fn locations_in(&self, segments: &[SegmentId]) -> Vec<ContentLocation> {
+    fn locations_in(&self, segments: &[SegmentId]) -> LocationList {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.repair.applied, Clone::clone);
         let locations = with_segments(&self.wal, self.repair.group, state.content_locations());
         let is_there =
             |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
-        entry::in_log_order(
+        LocationList::in_log_order(
             locations.filter_map(|(location, segment)| is_there(segment).then_some(location)),
         )
     }

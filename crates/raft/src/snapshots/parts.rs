@@ -9,9 +9,9 @@ use zonemq_wal::Part;
 use crate::applied::AppliedState;
 use crate::codec;
 use crate::snapshots::file::{self, FILE_HEADER_BYTES, Frame, SnapshotError, SnapshotFile};
-use crate::storage::compaction::whole_entries;
 use crate::storage::content_repair::ContentRepair;
 use crate::storage::entry;
+use crate::storage::location_list::{Entries, Sorter, whole_entries};
 use crate::storage::log_store::LogStore;
 
 /// Message bodies are sent together up to about this size.
@@ -50,9 +50,7 @@ pub(crate) struct Parts {
     repair: Option<ContentRepair>,
     resume: Resume,
     offset: u64,
-    /// The locations of the missing message bodies: collected while the frames are read, then sorted once.
-    locations: Vec<ContentLocation>,
-    /// The size of these bodies.
+    /// The size of the missing message bodies.
     missing_bytes: u64,
     step: Step,
 }
@@ -62,11 +60,11 @@ enum Frames {
     OfState(Box<dyn Iterator<Item = Frame> + Send>),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// What is sent next, with the locations of the missing message bodies.
 enum Step {
-    Frames,
-    /// The next position in `locations`.
-    Contents(usize),
+    /// The locations are collected while the frames are read.
+    Frames(Sorter),
+    Contents(Entries),
     End,
 }
 
@@ -111,9 +109,8 @@ impl Parts {
             repair: None,
             resume,
             offset: FILE_HEADER_BYTES,
-            locations: Vec::new(),
             missing_bytes: 0,
-            step: Step::Frames,
+            step: Step::Frames(Sorter::default()),
         }
     }
 
@@ -124,39 +121,30 @@ impl Parts {
 
     /// Returns the next encoded part; `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, SnapshotError> {
-        while self.step == Step::Frames {
+        while let Step::Frames(locations) = &mut self.step {
             let offset = self.offset;
             let Some((frame, bytes)) = self.frames.next(offset).await? else {
-                self.locations.sort_unstable();
-                self.locations.dedup();
-                self.locations.shrink_to_fit();
-                self.step = Step::Contents(0);
+                self.step = Step::Contents(std::mem::take(locations).into_entries());
                 break;
             };
             let through = self.resume.contents_through;
             let is_missing = |location: &ContentLocation| Some(location.index) > through;
             let missing = frame.content_locations().into_iter().filter(is_missing);
-            let before = self.locations.len();
-            self.locations.extend(missing);
-            let added = self.locations[before..].iter();
-            self.missing_bytes += added
-                .map(|location| u64::from(location.length))
-                .sum::<u64>();
+            locations.extend(missing.inspect(|it| self.missing_bytes += u64::from(it.length)));
             self.offset += bytes.len() as u64;
             if offset >= self.resume.offset {
                 let message = SnapshotMessage::Frame(bytes.into());
                 return Ok(Some(codec::encode(&message)));
             }
         }
-        let Step::Contents(from) = self.step else {
+        let Step::Contents(entries) = &mut self.step else {
             return Ok(None);
         };
-        let Some(locations) = whole_entries(&self.locations[from..], MESSAGE_BYTES).next() else {
+        let Some(locations) = whole_entries(entries, MESSAGE_BYTES) else {
             self.step = Step::End;
             return Ok(Some(codec::encode(&SnapshotMessage::End)));
         };
-        self.step = Step::Contents(from + locations.len());
-        let contents = read_contents(&self.log, self.repair.as_ref(), locations).await?;
+        let contents = read_contents(&self.log, self.repair.as_ref(), &locations).await?;
         Ok(Some(codec::encode(&SnapshotMessage::Contents(contents))))
     }
 }

@@ -18,6 +18,7 @@ use zonemq_wal::{GroupId, LiveData, Part, SealedSegment, SegmentId, Wal};
 use crate::background::{Background, Pace, Worker};
 use crate::storage::content_repair::{ContentRepair, Restored, append_retained};
 use crate::storage::entry;
+use crate::storage::location_list::{LocationList, whole_entries};
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
@@ -40,7 +41,7 @@ struct SnapshotTaken {
 /// changes meanwhile would be in memory twice, and a purge would free nothing.
 #[derive(Debug)]
 struct LiveBodies {
-    locations: Vec<ContentLocation>,
+    locations: LocationList,
     through: u64,
 }
 
@@ -100,7 +101,7 @@ impl Compactor {
                     while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
                         let _ = timeout(SPACE_CHECK_INTERVAL, pauses.closed()).await;
                     }
-                    work.compact(&snapshot.locations, snapshot.through).await;
+                    work.compact(snapshot.locations, snapshot.through).await;
                 }
             }
         });
@@ -127,7 +128,7 @@ impl Compactor {
         let Some(SnapshotTaken { state, through }) = self.unlisted.lock().take() else {
             return;
         };
-        let locations = state.distinct_content_locations();
+        let locations = LocationList::in_log_order(state.content_locations());
         *self.next.lock() = Some(LiveBodies { locations, through });
         // If the channel is full, the task will wake up anyway.
         let _ = self.taken.try_send(());
@@ -143,11 +144,11 @@ struct Work {
 }
 
 impl Work {
-    async fn compact(&self, bodies: &[ContentLocation], through: u64) {
+    async fn compact(&self, bodies: LocationList, through: u64) {
         let before = self.wal.current_segment();
         let mut bytes: BTreeMap<SegmentId, u64> = BTreeMap::new();
-        let mut missing = Vec::new();
-        for (location, segment) in with_segments(&self.wal, self.group, bodies.iter().copied()) {
+        let mut missing = LocationList::default();
+        for (location, segment) in with_segments(&self.wal, self.group, bodies.iter()) {
             match segment {
                 Some(segment) => *bytes.entry(segment).or_default() += u64::from(location.length),
                 None => missing.push(location),
@@ -165,16 +166,17 @@ impl Work {
     }
 
     /// Copies the live data of sparse segments to the end of the log.
-    async fn rewrite_sparse(&self, bodies: &[ContentLocation], mut live: LiveData) {
+    async fn rewrite_sparse(&self, bodies: LocationList, mut live: LiveData) {
         let purged = self.log.purged_index();
         let sealed = self.wal.sealed_segments(self.group);
         let sparse = sealed.iter().filter(|it| is_sparse(it, &live, purged));
-        let mut sparse: BTreeMap<SegmentId, Vec<ContentLocation>> =
-            sparse.map(|segment| (segment.id, Vec::new())).collect();
+        let mut sparse: BTreeMap<SegmentId, LocationList> = sparse
+            .map(|segment| (segment.id, LocationList::default()))
+            .collect();
         if sparse.is_empty() {
             return;
         }
-        for (location, segment) in with_segments(&self.wal, self.group, bodies.iter().copied()) {
+        for (location, segment) in with_segments(&self.wal, self.group, bodies.into_iter()) {
             if let Some(segment) = segment
                 && let Some(locations) = sparse.get_mut(&segment)
             {
@@ -182,7 +184,7 @@ impl Work {
             }
         }
         for (segment, locations) in sparse {
-            if self.copy(&entry::in_log_order(locations.into_iter())).await {
+            if self.copy(locations).await {
                 live.bytes.remove(&segment);
                 self.wal.retire(self.group, live.clone());
             }
@@ -207,12 +209,12 @@ impl Work {
         locations.iter().map(body).collect()
     }
 
-    /// Copies these message bodies. Returns whether all of them could be copied.
-    async fn copy(&self, locations: &[ContentLocation]) -> bool {
-        let mut is_complete = true;
-        for locations in whole_entries(locations, COPY_BYTES) {
-            let found = self.read(locations).await;
-            let (kept, is_all) = to_rewrite(locations, found);
+    /// Copies these message bodies, which are sorted. Returns whether all of them could be copied.
+    async fn copy(&self, locations: LocationList) -> bool {
+        let (mut entries, mut is_complete) = (locations.into_entries(), true);
+        while let Some(locations) = whole_entries(&mut entries, COPY_BYTES) {
+            let found = self.read(&locations).await;
+            let (kept, is_all) = to_rewrite(&locations, found);
             is_complete &= is_all;
             is_complete &= append_retained(&self.wal, self.group, kept).await;
             self.pace.pause(COPY_PAUSE).await;
@@ -265,31 +267,6 @@ fn to_rewrite(
     }
     kept.retain(|(index, _)| !lacking.contains(index));
     (kept, lacking.is_empty())
-}
-
-/// Splits sorted locations into chunks of about this size, never within an entry, because a copy replaces the whole
-/// entry.
-pub(crate) fn whole_entries(
-    locations: &[ContentLocation],
-    bytes: usize,
-) -> impl Iterator<Item = &[ContentLocation]> {
-    let mut rest = locations;
-    std::iter::from_fn(move || {
-        let mut sum = 0;
-        let mut last_index = None;
-        let end = rest
-            .iter()
-            .position(|location| {
-                let is_full = sum >= bytes && last_index != Some(location.index);
-                sum += location.length as usize;
-                last_index = Some(location.index);
-                is_full
-            })
-            .unwrap_or(rest.len());
-        let (stretch, others) = rest.split_at(end);
-        rest = others;
-        (!stretch.is_empty()).then_some(stretch)
-    })
 }
 
 #[cfg(test)]
@@ -354,21 +331,5 @@ mod tests {
         assert!(is_sparse_with(Some(39)));
         assert!(!is_sparse_with(Some(40)));
         assert!(!is_sparse_with(None));
-    }
-
-    #[test]
-    fn compaction_never_splits_an_entry() {
-        let locations = [
-            location(1, 0),
-            location(1, 10),
-            location(1, 20),
-            location(2, 0),
-            location(3, 0),
-        ];
-        let cut: Vec<_> = whole_entries(&locations, 15).map(<[_]>::len).collect();
-        assert_eq!(cut, [3, 2]);
-        let cut: Vec<_> = whole_entries(&locations, 10).map(<[_]>::len).collect();
-        assert_eq!(cut, [3, 1, 1]);
-        assert_eq!(whole_entries(&[], 10).count(), 0);
     }
 }

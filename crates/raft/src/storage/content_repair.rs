@@ -10,11 +10,13 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentLocation;
+use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Part, Record, Wal};
 
 use crate::applied::{self, Applied};
 use crate::members::Membership;
 use crate::storage::entry;
+use crate::storage::location_list::{Entries, LocationList, bytes_of};
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 use crate::transport::frame::Service;
@@ -54,26 +56,36 @@ pub(crate) struct ContentRepair {
 
 impl ContentRepair {
     /// All bodies that messages use in the entries of these locations, in the order of the log. Scans all messages.
-    fn wanted_in_entries(&self, locations: &[ContentLocation]) -> Vec<ContentLocation> {
-        if locations.is_empty() {
-            return Vec::new();
+    fn wanted_in_entries(&self, locations: impl Iterator<Item = ContentLocation>) -> LocationList {
+        // One bit for each entry.
+        let mut indexes: BTreeMap<u64, u64> = BTreeMap::new();
+        let bit = |location: &ContentLocation| 1_u64 << (location.index % 64);
+        for location in locations {
+            *indexes.entry(location.index / 64).or_default() |= bit(&location);
+        }
+        if indexes.is_empty() {
+            return LocationList::default();
         }
         #[cfg(test)]
         tests::SCANS.set(tests::SCANS.get() + 1);
-        let indexes: BTreeSet<u64> = locations.iter().map(|it| it.index).collect();
         // A clone, so that no entry waits for the scan.
         let state = applied::read(&self.applied, Clone::clone);
-        let all = state.content_locations();
-        entry::in_log_order(all.filter(|it| indexes.contains(&it.index)))
+        let is_asked = |location: &ContentLocation| {
+            let bits = indexes.get(&(location.index / 64));
+            bits.is_some_and(|bits| bits & bit(location) != 0)
+        };
+        LocationList::in_log_order(state.content_locations().filter(is_asked))
     }
 
-    /// Those of these bodies that messages use. Scans all messages.
-    pub(crate) fn wanted_among(&self, locations: &[ContentLocation]) -> Vec<ContentLocation> {
-        let wanted = self.wanted_in_entries(locations);
-        let among = locations
-            .iter()
-            .filter(|it| wanted.binary_search(it).is_ok());
-        among.copied().collect()
+    /// Those of these sorted bodies that messages use. Scans all messages.
+    pub(crate) fn wanted_among(&self, locations: LocationList) -> LocationList {
+        let wanted = self.wanted_in_entries(locations.iter());
+        let mut wanted = wanted.into_iter().peekable();
+        let among = locations.into_iter().filter(|location| {
+            while wanted.next_if(|it| it < location).is_some() {}
+            wanted.peek() == Some(location)
+        });
+        among.collect()
     }
 
     /// Fetches message bodies from the peers, except those of deleted messages. When this returns, all bodies of the same
@@ -81,13 +93,14 @@ impl ContentRepair {
     /// restored after the purge.
     pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
         let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
-        let wanted = self.wanted_in_entries(locations);
-        let damaged = by_entry(&wanted).filter(|entry| entry.iter().any(|it| asked.contains(it)));
-        let damaged: Vec<ContentLocation> = damaged.flatten().copied().collect();
-        let (mut restored, mut done) = (Restored::new(), 0);
-        while let Some(batch) = first_batch(&damaged[done..]) {
-            done += batch.len();
-            let fetched = self.fetch(batch).await;
+        let wanted = self.wanted_in_entries(locations.iter().copied());
+        let damaged = wanted
+            .into_entries()
+            .filter(|entry| entry.iter().any(|it| asked.contains(it)));
+        let damaged: LocationList = damaged.flatten().collect();
+        let (mut restored, mut damaged) = (Restored::new(), damaged.into_entries());
+        while let Some(batch) = next_batch(&mut damaged) {
+            let fetched = self.fetch(&batch).await;
             restored.extend(fetched.into_iter().filter(|(it, _)| asked.contains(it)));
         }
         restored
@@ -126,36 +139,44 @@ impl ContentRepair {
 
     /// The bodies that are missing completely, for example because the entries that held them were damaged and a
     /// snapshot covers those.
-    pub(crate) fn missing(&self) -> Vec<ContentLocation> {
+    pub(crate) fn missing(&self) -> LocationList {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.applied, Clone::clone);
+        LocationList::in_log_order(self.missing_in(&state))
+    }
+
+    /// The number of messages that have such a body.
+    pub(crate) fn count_missing(&self) -> u64 {
+        let state = applied::read(&self.applied, Clone::clone);
+        self.missing_in(&state).count() as u64
+    }
+
+    fn missing_in(&self, state: &State) -> impl Iterator<Item = ContentLocation> {
         with_segments(&self.wal, self.group, state.content_locations())
             .filter_map(|(location, segment)| segment.is_none().then_some(location))
-            .collect()
     }
 
     /// Restores those bodies that are still needed. Returns the number of entries that lacked something.
-    pub(crate) async fn restore_missing(&self, missing: Vec<ContentLocation>) -> usize {
-        let mut wanted = self.wanted_in_entries(&missing);
-        let (mut done, mut scanned) = (0, Instant::now());
-        let (mut fetched, mut not_found) = (0, Vec::new());
-        while let Some(batch) = first_batch(&wanted[done..]) {
-            done += batch.len();
+    pub(crate) async fn restore_missing(&self, missing: LocationList) -> usize {
+        let mut wanted = self.wanted_in_entries(missing.into_iter()).into_entries();
+        let mut scanned = Instant::now();
+        let (mut fetched, mut not_found) = (0, LocationList::default());
+        while let Some(batch) = next_batch(&mut wanted) {
             tracing::debug!(place = ?batch[0], "fetching the contents of messages");
-            let found = self.fetch(batch).await;
+            let found = self.fetch(&batch).await;
             let is_lacking = |location: &&ContentLocation| found[*location].is_none();
-            let complete = by_entry(batch).filter(|entry| !entry.iter().any(|it| is_lacking(&it)));
+            let complete = by_entry(&batch).filter(|entry| !entry.iter().any(|it| is_lacking(&it)));
             fetched += complete.count();
-            not_found.extend(batch.iter().filter(is_lacking));
+            not_found.extend(batch.iter().filter(is_lacking).copied());
             // A node that is catching up learns meanwhile that most of the rest was deleted.
             if scanned.elapsed() >= DELETION_CHECK_INTERVAL {
-                wanted = self.wanted_in_entries(&wanted[done..]);
-                (done, scanned) = (0, Instant::now());
+                wanted = self.wanted_in_entries(wanted.flatten()).into_entries();
+                scanned = Instant::now();
             }
         }
         // A node that was away or out of space may not have applied yet that these messages were deleted.
         for _ in 0..DELETION_CHECKS {
-            not_found = self.wanted_among(&not_found);
+            not_found = self.wanted_among(not_found);
             if not_found.is_empty() {
                 break;
             }
@@ -167,7 +188,7 @@ impl ContentRepair {
                 "fetched missing message contents from other nodes"
             );
         }
-        let lost = by_entry(&not_found).count();
+        let lost = not_found.into_entries().count();
         if lost > 0 {
             tracing::error!(
                 entries = lost,
@@ -231,17 +252,17 @@ fn by_entry(locations: &[ContentLocation]) -> impl Iterator<Item = &[ContentLoca
     locations.chunk_by(|one, next| one.index == next.index)
 }
 
-/// The first of these sorted locations that are fetched together.
-fn first_batch(locations: &[ContentLocation]) -> Option<&[ContentLocation]> {
-    let (mut end, mut bytes) = (0, 0);
-    for entry in by_entry(locations).take(ENTRIES_PER_BATCH) {
-        bytes += entry.iter().map(|it| it.length as usize).sum::<usize>();
-        if end > 0 && bytes > BATCH_BYTES {
-            break;
+/// Takes the entries that are fetched together; `None` at the end.
+fn next_batch(entries: &mut Entries) -> Option<Vec<ContentLocation>> {
+    let mut batch = entries.next()?;
+    for _ in 1..ENTRIES_PER_BATCH {
+        let bytes = bytes_of(&batch);
+        match entries.next_if(|entry| bytes + bytes_of(entry) <= BATCH_BYTES) {
+            Some(entry) => batch.extend(entry),
+            None => break,
         }
-        end += entry.len();
     }
-    (end > 0).then(|| &locations[..end])
+    Some(batch)
 }
 
 /// Writes parts of entries durably. Returns `false` if the log has failed.
@@ -284,7 +305,7 @@ mod tests {
                 .unwrap();
         }
         repair.applied.write().state = logged.state;
-        repair.missing()
+        repair.missing().into_iter().collect()
     }
 
     fn of_deleted_messages() -> Vec<ContentLocation> {
@@ -302,10 +323,23 @@ mod tests {
         let store = node.store().await;
         let repair = &store.contents.repair;
         lose_bodies(repair);
-        assert_eq!(repair.restore_missing(Vec::new()).await, 0);
+        assert_eq!(repair.restore_missing(LocationList::default()).await, 0);
         assert_eq!(SCANS.get(), 0);
-        assert_eq!(repair.restore_missing(of_deleted_messages()).await, 0);
+        let deleted = of_deleted_messages().into_iter().collect();
+        assert_eq!(repair.restore_missing(deleted).await, 0);
         assert_eq!(SCANS.get(), 1);
+    }
+
+    #[tokio::test]
+    async fn only_the_asked_bodies_that_messages_use_are_wanted() {
+        let node = TestNode::start().await;
+        let store = node.store().await;
+        let repair = &store.contents.repair;
+        let used: Vec<_> = lose_bodies(repair).into_iter().step_by(3).collect();
+        let beside = used.iter().map(|it| ContentLocation { length: 0, ..*it });
+        let asked = beside.chain(used.clone()).chain(of_deleted_messages());
+        let wanted = repair.wanted_among(LocationList::in_log_order(asked));
+        assert_eq!(wanted.into_iter().collect::<Vec<_>>(), used);
     }
 
     #[tokio::test]

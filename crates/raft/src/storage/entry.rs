@@ -425,16 +425,6 @@ pub(crate) fn part_at(location: ContentLocation) -> PartLocation {
     }
 }
 
-/// Sorts locations in the order of the log, without duplicates.
-pub(crate) fn in_log_order(
-    locations: impl Iterator<Item = ContentLocation>,
-) -> Vec<ContentLocation> {
-    let mut locations: Vec<ContentLocation> = locations.collect();
-    locations.sort_unstable();
-    locations.dedup();
-    locations
-}
-
 /// A [`Content`] that borrows its body: the same fields in the same order.
 #[derive(Deserialize)]
 struct ContentView<'c> {

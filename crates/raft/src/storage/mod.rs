@@ -6,6 +6,7 @@
 pub(crate) mod compaction;
 pub(crate) mod content_repair;
 pub(crate) mod entry;
+pub(crate) mod location_list;
 pub(crate) mod log_store;
 pub(crate) mod message_bodies;
 pub(crate) mod recent_entries;
