@@ -24,6 +24,11 @@ def total(prices):
     return sum(prices)
 
 
+@app.task
+def with_shipping(amount):
+    return amount + 5
+
+
 @app.task(bind=True, max_retries=1)
 def succeeds_at_last(self):
     """Comes back to the queue once, and then says how often it was tried."""
