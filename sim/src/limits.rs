@@ -31,6 +31,8 @@ const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
 const SMALL_RECEIVE_BYTES: RangeInclusive<usize> = 100..=2_000;
 /// From one entry to a few.
 const SMALL_STEP_BYTES: RangeInclusive<usize> = 1..=2_000;
+/// Almost all messages are packed.
+const OPEN_MESSAGES: RangeInclusive<usize> = 0..=3;
 /// The smallest segment size in the scenarios.
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
@@ -53,7 +55,8 @@ pub(crate) fn set(
         .and_then(|millis| usize::try_from(millis).ok());
     limits.extend(timeout.map(|millis| (Limit::ElectionTimeoutMillis, millis)));
     // Simulated queues are short, and would never pack a message. Clients cannot notice this limit.
-    limits.insert(Limit::OpenMessages, [0, 1, 5, 20][seed.to_le_bytes()[0] as usize % 4]);
+    let open = SimRandom::new(seed, "open messages").draw(|rng| rng.random_range(OPEN_MESSAGES));
+    limits.insert(Limit::OpenMessages, open);
     let is_first = zonemq_bug_injection::make_small(limits);
     assert!(is_first, "a process runs one simulation");
     words

@@ -21,12 +21,14 @@ mod receive_attempts;
 pub mod redrive;
 mod removed;
 mod requests;
+mod requeued;
 mod retention;
 mod snapshot;
 mod stored_message;
 mod stored_notification;
 mod visibility;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
@@ -35,7 +37,6 @@ use crate::cluster::rules::RulesVersion;
 use crate::collections::interner::Interner;
 use crate::collections::key_set::KeySet;
 use crate::collections::memory::MemoryCounter;
-use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
 use crate::ids::{MessageKey, QueueKey};
 use crate::message::{ContentLocation, LoggedMessage, SequenceNumber};
@@ -51,8 +52,8 @@ use crate::time::{Millis, Seconds};
 use delays::Delay;
 use pages::Pages;
 pub(crate) use removed::Removed;
+use retention::Older;
 pub(crate) use snapshot::MessagesPart;
-use stored_message::DeadLetterHistory;
 pub(crate) use stored_message::StoredMessage;
 use stored_notification::Origin;
 use visibility::Visibility;
@@ -69,7 +70,7 @@ pub(crate) struct Messages {
     /// Messages whose retention periods end in the order of arrival.
     aging: KeySet,
     /// Messages that were older when they arrived: dead letters in standard queues.
-    older: PagedSet<(Millis, MessageKey)>,
+    older: Older,
     /// By the end of their delay.
     delayed: PagedSet<(Millis, MessageKey)>,
     /// Messages of a FIFO queue that are hidden by the current delay of the queue.
@@ -77,8 +78,6 @@ pub(crate) struct Messages {
     /// By the end of their visibility timeout.
     in_flight: PagedSet<(Millis, MessageKey)>,
     order: Order,
-    /// Data of dead letters from their previous queues.
-    dead_letter_histories: PagedMap<MessageKey, DeadLetterHistory>,
     /// The next message key, and the next position at the back of the queue.
     next: u64,
     /// The number of messages, or of message groups in a FIFO queue, that became receivable since the last call of
@@ -113,7 +112,7 @@ impl Messages {
         Messages {
             by_key: Pages::default(),
             aging: KeySet::default(),
-            older: PagedSet::default(),
+            older: Older::default(),
             delayed: PagedSet::default(),
             waiting: KeySet::default(),
             in_flight: PagedSet::default(),
@@ -125,7 +124,6 @@ impl Messages {
             } else {
                 Order::Standard(FairOrder::default())
             },
-            dead_letter_histories: PagedMap::default(),
             next: 0,
             became_receivable: 0,
             origins: Interner::default(),
@@ -168,7 +166,7 @@ impl Messages {
         );
         assert_eq!(
             self.by_key.len(),
-            self.aging.len() + self.older.len() as u64,
+            self.aging.len() + self.older.len(),
             "every message ages"
         );
         holds_expired
@@ -194,7 +192,7 @@ impl Messages {
     }
 
     pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
-        self.by_key.iter().map(|(_, message)| message.content)
+        self.by_key.iter().map(|(_, message)| message.content())
     }
 
     pub(crate) fn counts(&self) -> Counts {
@@ -392,7 +390,7 @@ impl Messages {
     fn remove(&mut self, key: MessageKey) -> Option<StoredMessage> {
         let message = self.by_key.remove(key)?;
         if self.keeps_its_age(&message) {
-            self.older.remove(&(message.sent_at, key));
+            self.older.remove(key, &self.by_key);
         } else {
             self.aging.remove(key);
         }
@@ -419,12 +417,11 @@ impl Messages {
                 self.became_receivable += u64::from(unlocked);
             }
         }
-        self.dead_letter_histories.remove(&key);
         Some(message)
     }
 
     /// A message, if it is visible.
-    pub(crate) fn visible_message(&self, key: MessageKey) -> Option<&StoredMessage> {
+    pub(crate) fn visible_message(&self, key: MessageKey) -> Option<Cow<'_, StoredMessage>> {
         let message = self.by_key.get(key)?;
         matches!(
             message.visibility(),
@@ -434,7 +431,7 @@ impl Messages {
     }
 
     /// The next visible message.
-    pub(crate) fn first(&self) -> Option<(MessageKey, &StoredMessage)> {
+    pub(crate) fn first(&self) -> Option<(MessageKey, Cow<'_, StoredMessage>)> {
         let key = self.next_messages(1, None).pop()?;
         Some((key, self.by_key.get(key)?))
     }
@@ -442,7 +439,7 @@ impl Messages {
     /// Removes and returns all messages. Their keys are not used again, so old receipt handles stay invalid.
     pub(crate) fn purge(&mut self, queue: &QueueKey) -> Messages {
         if is_injected(Bug::PurgeMissesInFlight) {
-            while let Some((key, _)) = self.first() {
+            while let Some(key) = self.first().map(|(key, _)| key) {
                 self.remove(key);
             }
             return Messages::new(queue);

@@ -139,7 +139,8 @@ impl LoggedState {
         self.apply(&batch).0.remove(0)
     }
 
-    /// Appends a batch to the log, applies it, and adds contents to the replies.
+    /// Appends a batch to the log, applies it, and adds contents to the replies. Most batches leave all
+    /// messages packed.
     pub fn apply(&mut self, batch: &Batch) -> (Vec<Reply>, Vec<Event>) {
         let contents = contents_of(batch);
         let logged = batch.logged_at(locations_in(self.entries.len() as u64, &contents));
@@ -147,6 +148,11 @@ impl LoggedState {
         let Applied {
             replies, events, ..
         } = self.state.apply(batch, &logged);
+        // Few tests have enough messages for a queue to pack any by itself.
+        if !self.entries.len().is_multiple_of(4) {
+            let partitions = &mut self.state.partitions;
+            partitions.change_each(|it| it.messages.pack_all());
+        }
         let replies = replies.into_iter().map(|reply| {
             reply.map(|outcome| {
                 let locations = outcome.content_locations();

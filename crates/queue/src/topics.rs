@@ -212,10 +212,6 @@ impl Topics {
         is_new.then_some(())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.by_key.is_empty()
-    }
-
     /// A topic by its name.
     pub fn get(&self, key: &TopicKey) -> Option<&Topic> {
         self.by_key.get(key).map(Arc::as_ref)

@@ -22,7 +22,7 @@
 //! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | the next release |
 //! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones; a dead letter keeps the time of its move; a receive can have a limit in bytes. Rules 12 can be raised to these in one step | 0.4.0 |
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
-//! | 16 | e-mail addresses can be subscribed, and stay pending | the same |
+//! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | the same |
 //! | 17, only in the simulator's build | message keys have gaps | |
 
 use std::collections::BTreeMap;
@@ -220,6 +220,11 @@ impl RulesVersion {
 
     /// Whether [e-mail addresses](crate::topics::endpoint::Endpoint::Email) can be subscribed.
     pub fn supports_email_subscriptions(self) -> bool {
+        self.0 >= 16
+    }
+
+    /// Whether every node packs messages. No command depends on this, only the estimate of memory.
+    pub(crate) fn count_packed_messages(self) -> bool {
         self.0 >= 16
     }
 

@@ -10,7 +10,7 @@ use super::{Messages, Order, Removed, StoredMessage};
 use crate::channels::item::{Kind, Transfer};
 use crate::cluster::rules::RulesVersion;
 use crate::command::{CommandError, Event, Moved};
-use crate::ids::{MessageKey, QueueId, QueueKey};
+use crate::ids::{QueueId, QueueKey};
 use crate::state::{Context, State};
 use crate::time::Millis;
 
@@ -26,33 +26,15 @@ impl Messages {
         let sent_at = dead_letter.sent_at;
         if let Order::Fifo { .. } = self.order {
             dead_letter.sent_at = now;
-            dead_letter.deduplicate_by_id();
+            dead_letter.set_dead_letter_id(dead_letter.id());
         }
         // The clock of another group may be ahead.
         dead_letter.sent_at = dead_letter.sent_at.min(now);
         dead_letter.set_dead_letter_source(source);
-        let history = DeadLetterHistory::new(&dead_letter, sent_at, now, rules);
-        let number = self.insert(now, Delay::None, dead_letter);
         if rules.match_sqs_exactly() {
-            self.dead_letter_histories
-                .insert(MessageKey(number.0), history);
+            dead_letter.set_history(DeadLetterHistory::new(&dead_letter, sent_at, now, rules));
         }
-    }
-
-    /// How often this queue has delivered a message, without the deliveries of previous queues.
-    pub(super) fn own_deliveries(&self, key: MessageKey) -> u32 {
-        let all = self
-            .by_key
-            .get(key)
-            .map_or(0, |message| message.receive_count);
-        if is_injected(Bug::ReceivesElsewhereCount) {
-            return all;
-        }
-        let elsewhere = self
-            .dead_letter_histories
-            .get(&key)
-            .map_or(0, |history| history.receive_count);
-        all.saturating_sub(elsewhere)
+        self.insert(now, Delay::None, dead_letter);
     }
 }
 

@@ -109,7 +109,7 @@ impl Messages {
     /// The first message that is hidden by the delay of the queue, and when it becomes visible.
     fn first_waiting(&self, delay: Seconds) -> Option<(Millis, MessageKey)> {
         let key = self.waiting.first()?;
-        Some((self.by_key.get(key)?.sent_at + delay, key))
+        Some((self.by_key.view(key)?.sent_at() + delay, key))
     }
 
     /// When the next delay ends.

@@ -1,5 +1,7 @@
 //! DeleteMessage, deletes by id, and how a receipt handle identifies a message.
 
+use std::borrow::Cow;
+
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::stored_message::StoredMessage;
@@ -73,7 +75,7 @@ impl Messages {
 
     /// Deletes the message at this place if it has this id, whatever its state. Returns whether it was there.
     pub(crate) fn delete_by_id(&mut self, key: MessageKey, id: MessageId) -> bool {
-        self.by_key.get(key).is_some_and(|it| it.id() == id) && self.remove(key).is_some()
+        self.by_key.view(key).is_some_and(|it| it.id() == id) && self.remove(key).is_some()
     }
 
     /// Reports what deletes have made receivable: by unlocking message groups, or by ending the in-flight limit.
@@ -94,7 +96,7 @@ impl Messages {
         &self,
         queue: QueueId,
         handle: &ReceiptHandle,
-    ) -> Result<&StoredMessage, Lookup> {
+    ) -> Result<Cow<'_, StoredMessage>, Lookup> {
         if handle.queue != queue {
             return Err(Lookup::Elsewhere);
         }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::requeued::Requeued;
 use crate::collections::key_set::KeySet;
 use crate::collections::memory::{MemoryCounter, arc_bytes};
 use crate::collections::paged_map::PagedMap;
@@ -36,20 +37,12 @@ impl Position {
     }
 }
 
-/// A candidate for the next receive: a message without a group that went to the back, or the first message of a
-/// group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Candidate {
-    Message(MessageKey),
-    Group(Arc<str>),
-}
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Group {
     /// Visible messages in their original positions.
     visible: KeySet,
     /// Visible messages that went to the back.
-    back: PagedMap<Position, MessageKey>,
+    back: Requeued,
     in_flight: u64,
     last_sent_at: Millis,
     /// For a noisy group: its key in `noisy_until`.
@@ -59,8 +52,7 @@ struct Group {
 impl Group {
     fn first(&self) -> Option<(Position, MessageKey)> {
         let own = self.visible.first().map(|key| (Position::of(key), key));
-        let back = self.back.first().map(|(position, key)| (*position, *key));
-        own.into_iter().chain(back).min()
+        own.into_iter().chain(self.back.first()).min()
     }
 
     /// Whether the message was not there before.
@@ -68,7 +60,7 @@ impl Group {
         if position == Position::of(key) {
             self.visible.insert(key)
         } else {
-            self.back.insert(position, key).is_none()
+            self.back.insert(position, key)
         }
     }
 
@@ -76,13 +68,13 @@ impl Group {
         if position == Position::of(key) {
             self.visible.remove(key);
         } else {
-            self.back.remove(&position);
+            self.back.remove(position, key);
         }
     }
 
     /// A group without messages takes no memory, because it is removed.
     fn memory_bytes(&self, name: &str) -> usize {
-        if self.in_flight == 0 && self.visible.is_empty() && self.back.is_empty() {
+        if self.in_flight == 0 && self.visible.is_empty() && self.back.len() == 0 {
             return 0;
         }
         arc_bytes(name.len()) + self.visible.memory_bytes() + self.back.memory_bytes()
@@ -118,8 +110,10 @@ pub(crate) struct GroupMemory {
 pub(crate) struct FairOrder {
     /// Messages without a group in their original positions.
     alone: KeySet,
-    /// Other quiet tenants, by their first message.
-    quiet: PagedMap<Position, Candidate>,
+    /// Messages without a group that went to the back.
+    back: Requeued,
+    /// Quiet groups with visible messages, by the first of them.
+    quiet: PagedMap<Position, Arc<str>>,
     /// Noisy groups with visible messages, those with the fewest messages in flight first.
     noisy: BTreeSet<(u64, Position, Arc<str>)>,
     /// When noisy groups become quiet if no message is sent to them.
@@ -130,6 +124,8 @@ pub(crate) struct FairOrder {
     in_flight: u64,
     /// The allocations of `groups`.
     memory: MemoryCounter,
+    /// What release 0.4 needs besides, for the messages of groups that went to the back.
+    unpacked: MemoryCounter,
 }
 
 impl FairOrder {
@@ -158,8 +154,17 @@ impl FairOrder {
     pub(crate) fn memory_bytes(&self) -> usize {
         self.memory.bytes()
             + self.alone.memory_bytes()
+            + self.back.memory_bytes()
             + self.quiet.memory_bytes()
             + self.groups.memory_bytes()
+    }
+
+    /// What the order takes on a node of release 0.4, which has an entry for each message that went to the back.
+    pub(crate) fn unpacked_bytes(&self) -> usize {
+        const ENTRY_BYTES: usize = 29;
+        self.memory_bytes() - self.back.memory_bytes()
+            + self.back.len() * ENTRY_BYTES
+            + self.unpacked.bytes()
     }
 
     /// The number of noisy groups.
@@ -171,11 +176,11 @@ impl FairOrder {
     pub(crate) fn first(&self) -> Option<(Position, MessageKey)> {
         let alone = self.alone.first().map(|key| (Position::of(key), key));
         let quiet = self.quiet.first();
-        let quiet = quiet.and_then(|(position, candidate)| match candidate {
-            Candidate::Message(key) => Some((*position, *key)),
-            Candidate::Group(name) => self.first_of(name),
-        });
-        let quiet = alone.into_iter().chain(quiet).min();
+        let quiet = quiet.and_then(|(_, name)| self.first_of(name));
+        let quiet = [alone, self.back.first(), quiet]
+            .into_iter()
+            .flatten()
+            .min();
         if quiet.is_some() {
             return quiet;
         }
@@ -214,7 +219,7 @@ impl FairOrder {
         self.visible += 1;
         match group {
             None if position == Position::of(key) => drop(self.alone.insert(key)),
-            None => drop(self.quiet.insert(position, Candidate::Message(key))),
+            None => drop(self.back.insert(position, key)),
             Some(name) => self.edit(name, |group| {
                 group.show(position, key);
             }),
@@ -226,7 +231,7 @@ impl FairOrder {
         self.visible -= 1;
         match group {
             None if position == Position::of(key) => drop(self.alone.remove(key)),
-            None => drop(self.quiet.remove(&position)),
+            None => self.back.remove(position, key),
             Some(name) => self.edit(name, |group| group.hide(position, key)),
         }
     }
@@ -266,8 +271,10 @@ impl FairOrder {
         let group = self.groups.get_or_default(name);
         let before = group.turn();
         let bytes = group.memory_bytes(name);
+        let saved = group.back.saved_bytes();
         change(group);
         self.memory.replace(bytes, group.memory_bytes(name));
+        self.unpacked.replace(saved, group.back.saved_bytes());
         let after = group.turn();
         if after == Turn::Never
             && let Some(until) = group.noisy_until.take()
@@ -288,7 +295,7 @@ impl FairOrder {
         let name = Arc::clone(name);
         match turn {
             Turn::Never => {}
-            Turn::Quiet(first) => drop(self.quiet.insert(first, Candidate::Group(name))),
+            Turn::Quiet(first) => drop(self.quiet.insert(first, name)),
             Turn::Noisy(in_flight, first) => drop(self.noisy.insert((in_flight, first, name))),
         }
     }
@@ -353,6 +360,7 @@ impl FairOrder {
         let groups = self.groups.clone();
         for (name, group) in groups.iter() {
             self.memory.add(group.memory_bytes(name));
+            self.unpacked.add(group.back.saved_bytes());
             if let Some(until) = group.noisy_until {
                 self.noisy_until.insert((until, Arc::clone(name)));
             }

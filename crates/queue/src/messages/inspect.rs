@@ -1,7 +1,7 @@
 //! Read-only views of messages.
 
 use super::fair_order::RECEIVES_BEFORE_REQUEUE;
-use super::stored_message::StoredMessage;
+use super::stored_message::{DeadLetterHistory, StoredMessage};
 use super::stored_notification::StoredNotification;
 use super::visibility::Visibility;
 use super::{Messages, Order};
@@ -26,9 +26,9 @@ impl Messages {
             Order::Fifo { order, .. } => order.first().next(),
         };
         first
-            .and_then(|key| self.by_key.get(key))
+            .and_then(|key| self.by_key.view(key))
             .map_or(0, |first| {
-                let each = u64::from(first.content.length).max(self.content_bytes() / self.len());
+                let each = u64::from(first.content().length).max(self.content_bytes() / self.len());
                 each * self.visible().min(max_messages)
             })
     }
@@ -49,7 +49,7 @@ impl Messages {
         delay: Seconds,
     ) -> impl Iterator<Item = InspectedMessage> {
         let messages = self.by_key.after(after);
-        messages.map(move |(key, message)| self.inspected(key, message, delay))
+        messages.map(move |(key, message)| self.inspected(key, &message.read(), delay))
     }
 
     /// All keys and ids, in the order of arrival.
@@ -61,7 +61,7 @@ impl Messages {
     pub(crate) fn inspect_by_id(&self, id: MessageId, delay: Seconds) -> Option<InspectedMessage> {
         let mut messages = self.by_key.iter();
         let (key, message) = messages.find(|(_, message)| message.id() == id)?;
-        Some(self.inspected(key, message, delay))
+        Some(self.inspected(key, &message.read(), delay))
     }
 
     /// When the oldest message was sent.
@@ -71,19 +71,15 @@ impl Messages {
 
     /// See [`State::waiting_since`](crate::state::State::waiting_since).
     pub(crate) fn waiting_since(&self) -> Option<Millis> {
-        let is_poison = |key| {
+        let is_poison = |message: &StoredMessage| {
             matches!(self.order, Order::Standard(_))
-                && self.own_deliveries(key) >= RECEIVES_BEFORE_REQUEUE
+                && message.own_deliveries() >= RECEIVES_BEFORE_REQUEUE
         };
-        let mut messages = self.by_key.iter().enumerate();
-        let (_, (key, message)) = messages
-            .find(|(passed, (key, _))| *passed == MAX_POISON_MESSAGES || !is_poison(*key))?;
-        let history = self.dead_letter_histories.get(&key);
-        Some(
-            history
-                .and_then(|it| it.moved_at())
-                .unwrap_or(message.sent_at),
-        )
+        let mut messages = self.by_key.iter().map(|(_, it)| it.read()).enumerate();
+        let (_, message) =
+            messages.find(|(passed, it)| *passed == MAX_POISON_MESSAGES || !is_poison(it))?;
+        let moved_at = message.history().and_then(DeadLetterHistory::moved_at);
+        Some(moved_at.unwrap_or(message.sent_at))
     }
 
     fn group_locked_until(&self, key: MessageKey, message: &StoredMessage) -> Option<Millis> {

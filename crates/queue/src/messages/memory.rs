@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use super::{Messages, Order, StoredMessage};
+use crate::cluster::rules::RulesVersion;
 use crate::time::Millis;
+
+/// A packed message grows by up to so much when it is received a few times and becomes a dead letter.
+const DEAD_LETTER_GROWTH_BYTES: u64 = 24;
 
 impl Messages {
     /// The shared name of a group with messages in this queue.
@@ -29,20 +33,36 @@ impl Messages {
         matches!(&self.order, Order::Fifo { attempts, .. } if attempts.has_expired(time))
     }
 
-    /// The approximate memory of the messages and their indexes.
-    pub(crate) fn memory_bytes(&self) -> usize {
+    /// The approximate memory of the messages and their indexes. Until the rules say that every node packs messages,
+    /// it is that of a node that does not.
+    pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> usize {
+        let is_packed = rules.count_packed_messages();
         let order = match &self.order {
-            Order::Standard(order) => order.memory_bytes(),
+            Order::Standard(order) if is_packed => order.memory_bytes(),
+            Order::Standard(order) => order.unpacked_bytes(),
             Order::Fifo { order, attempts } => order.memory_bytes() + attempts.memory_bytes(),
         };
+        let messages = if is_packed {
+            self.by_key.memory_bytes() + self.older.memory_bytes()
+        } else {
+            self.by_key.unpacked_bytes() + self.older.unpacked_bytes()
+        };
         order
-            + self.by_key.memory_bytes()
+            + messages
             + self.aging.memory_bytes()
-            + self.older.memory_bytes()
             + self.delayed.memory_bytes()
             + self.delayed_names.bytes()
             + self.waiting.memory_bytes()
             + self.in_flight.memory_bytes()
-            + self.dead_letter_histories.memory_bytes()
+    }
+
+    /// The memory that the messages would take besides as dead letters. It is 0 until the rules count them as packed.
+    pub(crate) fn dead_letter_growth_bytes(&self, rules: RulesVersion) -> u64 {
+        u64::from(rules.count_packed_messages()) * self.len() * DEAD_LETTER_GROWTH_BYTES
+    }
+
+    /// Packs all messages, which no command can notice.
+    pub(crate) fn pack_all(&mut self) {
+        self.by_key.pack_all();
     }
 }

@@ -55,7 +55,10 @@ impl Messages {
         time: Millis,
         max: usize,
     ) -> Vec<Notified<ContentLocation>> {
-        let old = self.by_key.iter().take_while(|(_, it)| it.sent_at <= time);
+        let old = self
+            .by_key
+            .iter()
+            .take_while(|(_, it)| it.sent_at() <= time);
         let visible = old.filter(|(key, _)| self.visible_message(*key).is_some());
         let messages = visible.take(max).map(|(key, _)| self.delivery(queue, key));
         self.notified(messages.collect())

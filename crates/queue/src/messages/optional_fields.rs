@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::stored_message::DeadLetterHistory;
 use super::stored_notification::StoredNotification;
 use crate::collections::memory::allocation_bytes;
 use crate::ids::{MessageId, QueueKey};
@@ -16,15 +17,18 @@ pub(super) enum Optional {
     Other(Option<Box<Details>>),
 }
 
-/// The fields of a notification or a dead letter. Snapshots and channels store the notification separately.
+/// The fields of a notification or a dead letter. Snapshots and channels store the notification and the history
+/// separately.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Details {
     /// Without other fields, which is the most common case.
     Notification(StoredNotification),
-    /// Both are missing only while the notification is stored separately.
+    /// All are missing only while the notification is stored separately.
     Other {
         notification: Option<Box<StoredNotification>>,
         fields: Option<Box<OptionalFields>>,
+        /// Only with the fields of a dead letter.
+        history: Option<Box<DeadLetterHistory>>,
     },
 }
 
@@ -33,6 +37,7 @@ impl Default for Details {
         Details::Other {
             notification: None,
             fields: None,
+            history: None,
         }
     }
 }
@@ -44,6 +49,7 @@ impl Details {
                 *self = Details::Other {
                     notification: Some(Box::new(it.clone())),
                     fields: None,
+                    history: None,
                 };
                 self.fields_mut()
             }
@@ -77,11 +83,19 @@ impl Optional {
         group.map_or(Optional::Other(None), Optional::Group)
     }
 
+    /// Fields that are all empty, which are encoded differently from none.
+    pub(super) fn empty() -> Self {
+        Optional::Other(Some(Box::default()))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.details().is_some() && self.fields().is_none() && self.notification().is_none()
+    }
+
     /// Equal fields always get the same layout, so that a restored message equals its original.
     fn of_fields(fields: OptionalFields) -> Self {
         if fields.dead_letter_source.is_none() && fields.dead_letter_id.is_none() {
-            let empty = || Optional::Other(Some(Box::default()));
-            return fields.group.map_or_else(empty, Optional::Group);
+            return fields.group.map_or_else(Optional::empty, Optional::Group);
         }
         Optional::boxed(fields)
     }
@@ -90,6 +104,7 @@ impl Optional {
         Optional::Other(Some(Box::new(Details::Other {
             notification: None,
             fields: Some(Box::new(fields)),
+            history: None,
         })))
     }
 
@@ -148,15 +163,31 @@ impl Optional {
             Details::Other {
                 notification,
                 fields: Some(_),
+                ..
             } => *notification = Some(Box::new(new)),
             details => *details = Details::Notification(new),
         }
     }
 
-    pub(super) fn take_notification(&mut self) -> Option<StoredNotification> {
-        let notification = self.notification()?.clone();
-        *self = Optional::of_fields(self.fields().cloned().unwrap_or_default());
-        Some(notification)
+    pub(super) fn history(&self) -> Option<DeadLetterHistory> {
+        match self.details()? {
+            Details::Notification(_) => None,
+            Details::Other { history, .. } => history.as_deref().copied(),
+        }
+    }
+
+    /// The message must have the fields of a dead letter.
+    pub(super) fn set_history(&mut self, new: DeadLetterHistory) {
+        if let Details::Other { history, .. } = self.details_mut() {
+            *history = Some(Box::new(new));
+        }
+    }
+
+    /// Drops the notification and the history, which are not encoded with the message.
+    pub(super) fn keep_encoded(&mut self) {
+        if self.details().is_some() {
+            *self = Optional::of_fields(self.fields().cloned().unwrap_or_default());
+        }
     }
 
     /// The approximate memory of its allocations, without those that the messages of a queue share.
@@ -173,6 +204,7 @@ impl Optional {
         });
         allocation_bytes(size_of::<Details>())
             + boxes
+            + self.history().map_or(0, |it| size_of_val(&it))
             + notification.map_or(0, StoredNotification::memory_bytes)
     }
 }

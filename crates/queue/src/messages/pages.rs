@@ -1,149 +1,161 @@
 //! The messages of a queue by key, in pages of 64.
 //!
-//! A page is shared with clones of the state until one of them changes it. So a snapshot only copies the list of
-//! pages, and later commands copy the pages that they change.
+//! A message is *open* if it was added or changed lately, and *packed* otherwise. A change opens only that message, and
+//! a removal only clears a bit, so both take the same time wherever the message is. When too many messages are open,
+//! a page is packed anew. Replicas differ in which messages are open, so comparisons and hashes ignore it.
+//!
+//! Both parts of a page are shared with clones of the state until one of them changes a part. So a snapshot only copies
+//! the lists of pages.
 
-use std::collections::{BTreeMap, VecDeque};
+mod open;
+mod packed;
+mod view;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use zonemq_bug_injection::{Limit, limit};
 
-use super::stored_message::StoredMessage;
-use super::stored_notification::StoredNotification;
+use super::stored_message::{DeadLetterHistory, StoredMessage};
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
-use crate::collections::memory::{MemoryCounter, arc_bytes, tree_bytes};
+use crate::collections::memory::{MemoryCounter, allocation_bytes, tree_bytes};
 use crate::ids::MessageKey;
-use crate::message::ContentLocation;
-use crate::topics::subscription::Notification;
 
-/// Messages by key. Empty pages are removed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) use open::Page;
+use packed::PackedMessages;
+pub(crate) use view::MessageView;
+use view::PageView;
+
+/// So many messages of a queue may be open, and one more for each [`MESSAGES_FOR_AN_OPEN_ONE`]. Small queues never
+/// pack, and the messages in flight of a large one rarely cause that.
+const OPEN_MESSAGES: usize = 512;
+const MESSAGES_FOR_AN_OPEN_ONE: u64 = 256;
+
+/// Messages by key. A page can have an open and a packed part. Empty parts are removed.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Pages {
-    by_number: BTreeMap<PageNumber, Arc<Page>>,
-    len: u64,
-    content_bytes: u64,
-    /// The capacity of all pages, and the allocations of their messages.
+    open: BTreeMap<PageNumber, Arc<Page>>,
+    packed: BTreeMap<PageNumber, PackedPart>,
+    open_len: usize,
+    /// Pages are packed in turn, so that none stays open for good, and none is packed again and again.
+    last_packed: PageNumber,
+    totals: Totals,
+    /// The parts of all pages, with the allocations of open messages.
     memory: MemoryCounter,
 }
 
 /// The number of a page: message key divided by 64.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub(crate) struct PageNumber(u64);
 
-/// The messages with 64 consecutive keys.
-#[derive(Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Page {
-    /// A bit for each existing key.
-    occupied: u64,
-    /// In the order of their keys. Most are added at the back, and removed from the front.
-    messages: VecDeque<StoredMessage>,
+/// The packed messages of a page. More than half of its rows are live.
+#[derive(Clone, Debug)]
+struct PackedPart {
+    messages: Arc<PackedMessages>,
+    /// A bit for each key that has a row.
+    rows: u64,
+    /// The rows that have been neither opened nor removed.
+    live: u64,
 }
 
-/// A copy has the same capacity, so that the memory of a queue does not depend on its clones.
-impl Clone for Page {
-    fn clone(&self) -> Page {
-        let mut messages = VecDeque::with_capacity(self.messages.capacity());
-        messages.extend(self.messages.iter().cloned());
-        Page {
-            occupied: self.occupied,
-            messages,
-        }
+/// Sums over all messages.
+#[derive(Clone, Copy, Debug, Default)]
+struct Totals {
+    len: u64,
+    content_bytes: u64,
+    histories: usize,
+    /// What their own allocations take while they are open.
+    allocations: MemoryCounter,
+}
+
+impl Totals {
+    fn add(&mut self, message: &StoredMessage) {
+        self.len += 1;
+        self.content_bytes += u64::from(message.content.length);
+        self.histories += usize::from(message.history().is_some());
+        self.allocations.add(message.memory_bytes());
+    }
+
+    fn subtract(&mut self, message: &StoredMessage) {
+        self.len -= 1;
+        self.content_bytes -= u64::from(message.content.length);
+        self.histories -= usize::from(message.history().is_some());
+        self.allocations.subtract(message.memory_bytes());
+    }
+}
+
+impl PageNumber {
+    pub(crate) fn of(key: MessageKey) -> PageNumber {
+        PageNumber(key.0 / KEYS_IN_A_WORD)
     }
 }
 
 fn split(key: MessageKey) -> (PageNumber, u64) {
-    let bit = 1 << (key.0 % KEYS_IN_A_WORD);
-    (PageNumber(key.0 / KEYS_IN_A_WORD), bit)
+    (PageNumber::of(key), 1 << (key.0 % KEYS_IN_A_WORD))
 }
 
-impl Page {
-    pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
-        self.messages.iter().map(|message| message.content)
-    }
-
-    /// The data of notifications on this page.
-    pub(super) fn notifications(&self, number: PageNumber) -> Vec<(MessageKey, Arc<Notification>)> {
-        let messages = keys_in(number.0, self.occupied).zip(&self.messages);
-        let found = messages.filter_map(|(key, it)| Some((key, it.notification()?.unpacked())));
-        found.collect()
-    }
-
-    /// Whether the page is consistent and not empty.
-    fn is_sound(&self) -> bool {
-        self.occupied != 0 && self.messages.len() == self.occupied.count_ones() as usize
-    }
-
-    /// The index of the message with this bit, or where it would be inserted.
-    fn rank(&self, bit: u64) -> usize {
-        (self.occupied & (bit - 1)).count_ones() as usize
-    }
-
-    fn find(&self, bit: u64) -> Option<usize> {
-        (self.occupied & bit != 0).then(|| self.rank(bit))
-    }
-
-    /// Inserts a message whose bit is not set.
-    fn insert(&mut self, bit: u64, message: StoredMessage) {
-        let at = self.rank(bit);
-        if self.messages.len() == self.messages.capacity() {
-            // Doubles, but ends at exactly 64.
-            let len = self.messages.len();
-            let spare = len.max(4).min(64 - len);
-            self.messages.reserve_exact(spare);
-        }
-        self.occupied |= bit;
-        self.messages.insert(at, message);
-    }
-
-    fn remove(&mut self, bit: u64) -> Option<StoredMessage> {
-        let at = self.find(bit)?;
-        self.occupied &= !bit;
-        let message = self.messages.remove(at)?;
-        if self.messages.len() < self.messages.capacity() / 2 {
-            self.messages.shrink_to_fit();
-        }
-        Some(message)
-    }
-
-    /// An upper estimate of the encoded size.
-    pub(super) fn size_bytes(&self) -> usize {
-        let messages = self.messages.iter().map(StoredMessage::encoded_bytes);
-        32 + messages.sum::<usize>()
-    }
+/// The number of bits that are set below this one.
+fn rank(bits: u64, bit: u64) -> usize {
+    (bits & (bit - 1)).count_ones() as usize
 }
 
 impl Pages {
     pub(crate) fn len(&self) -> u64 {
-        self.len
+        self.totals.len
     }
 
     pub(crate) fn content_bytes(&self) -> u64 {
-        self.content_bytes
+        self.totals.content_bytes
     }
 
-    pub(crate) fn get(&self, key: MessageKey) -> Option<&StoredMessage> {
-        let (number, bit) = split(key);
-        let page = self.by_number.get(&number)?;
-        page.messages.get(page.find(bit)?)
+    /// For reading single fields.
+    pub(crate) fn view(&self, key: MessageKey) -> Option<MessageView<'_>> {
+        let number = PageNumber::of(key);
+        let open = self.open.get(&number).and_then(|it| it.view(key));
+        open.or_else(|| self.packed.get(&number)?.view(key))
+    }
+
+    pub(crate) fn get(&self, key: MessageKey) -> Option<Cow<'_, StoredMessage>> {
+        self.view(key).map(MessageView::read)
     }
 
     /// The caller must not add or remove optional fields, because their memory is counted.
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut StoredMessage> {
         let (number, bit) = split(key);
-        let page = self.by_number.get_mut(&number)?;
+        if self
+            .packed
+            .get(&number)
+            .is_some_and(|it| it.live & bit != 0)
+        {
+            self.limit_open_messages(number);
+            let message = self.take_packed(key)?;
+            self.put_open(key, message);
+        }
+        let page = self.open.get_mut(&number)?;
         let at = page.find(bit)?;
         Arc::make_mut(page).messages.get_mut(at)
     }
 
-    pub(super) fn set_notification(
+    /// Lets `add` add optional fields to a message.
+    pub(crate) fn add_fields(
         &mut self,
         key: MessageKey,
-        notification: StoredNotification,
+        add: impl FnOnce(&mut StoredMessage),
     ) -> Option<()> {
+        let mut totals = self.totals;
         let message = self.get_mut(key)?;
         let before = message.memory_bytes();
-        message.set_notification(notification);
+        totals.subtract(message);
+        add(message);
+        totals.add(message);
         let after = message.memory_bytes();
+        self.totals = totals;
         self.memory.replace(before, after);
         Some(())
     }
@@ -151,20 +163,40 @@ impl Pages {
     /// Inserts a message with a new key.
     pub(crate) fn insert(&mut self, key: MessageKey, message: StoredMessage) {
         let (number, bit) = split(key);
-        let page = self.by_number.entry(number).or_default();
+        self.limit_open_messages(number);
+        let packed = self.packed.get(&number).map_or(0, |it| it.live);
+        assert_eq!(packed & bit, 0, "a key is used once");
+        self.totals.add(&message);
+        self.put_open(key, message);
+    }
+
+    pub(crate) fn remove(&mut self, key: MessageKey) -> Option<StoredMessage> {
+        let message = self.take_open(key).or_else(|| {
+            self.limit_open_messages(PageNumber::of(key));
+            self.take_packed(key)
+        })?;
+        self.totals.subtract(&message);
+        Some(message)
+    }
+
+    fn put_open(&mut self, key: MessageKey, message: StoredMessage) {
+        let (number, bit) = split(key);
+        let page = self.open.entry(number).or_insert_with(|| {
+            self.memory.add(Page::EMPTY_BYTES);
+            Arc::default()
+        });
         assert_eq!(page.occupied & bit, 0, "a key is used once");
-        self.content_bytes += u64::from(message.content.length);
         self.memory.add(message.memory_bytes());
         let capacity = page.messages.capacity();
         Arc::make_mut(page).insert(bit, message);
         self.memory
             .resize::<StoredMessage>(capacity, page.messages.capacity());
-        self.len += 1;
+        self.open_len += 1;
     }
 
-    pub(crate) fn remove(&mut self, key: MessageKey) -> Option<StoredMessage> {
+    fn take_open(&mut self, key: MessageKey) -> Option<StoredMessage> {
         let (number, bit) = split(key);
-        let page = self.by_number.get_mut(&number)?;
+        let page = self.open.get_mut(&number)?;
         page.find(bit)?;
         let page = Arc::make_mut(page);
         let capacity = page.messages.capacity();
@@ -172,38 +204,147 @@ impl Pages {
         self.memory.subtract(message.memory_bytes());
         if page.messages.is_empty() {
             self.memory.resize::<StoredMessage>(capacity, 0);
-            self.by_number.remove(&number);
+            self.memory.subtract(Page::EMPTY_BYTES);
+            self.open.remove(&number);
         } else {
             self.memory
                 .resize::<StoredMessage>(capacity, page.messages.capacity());
         }
-        self.len -= 1;
-        self.content_bytes -= u64::from(message.content.length);
+        self.open_len -= 1;
         Some(message)
     }
 
+    /// Once half of the rows are unused, this opens the others, which frees the memory of all.
+    fn take_packed(&mut self, key: MessageKey) -> Option<StoredMessage> {
+        let (number, bit) = split(key);
+        let part = self.packed.get_mut(&number)?;
+        let message = part.view(key)?.read().into_owned();
+        part.live &= !bit;
+        if 2 * part.live.count_ones() <= part.rows.count_ones() {
+            let part = self.packed.remove(&number)?;
+            self.memory.subtract(part.messages.memory_bytes());
+            for key in keys_in(number.0, part.live) {
+                self.put_open(key, part.view(key)?.read().into_owned());
+            }
+        }
+        Some(message)
+    }
+
+    /// Packs pages while too many messages are open. The page that is in use comes last. All live rows stay live.
+    fn limit_open_messages(&mut self, in_use: PageNumber) {
+        let share = usize::try_from(self.len() / MESSAGES_FOR_AN_OPEN_ONE).unwrap_or(0);
+        while self.open_len > limit(Limit::OpenMessages, OPEN_MESSAGES + share) {
+            let later = (Bound::Excluded(self.last_packed), Bound::Unbounded);
+            let turns = self.open.range(later).chain(&self.open);
+            let next = turns.map(|(number, _)| *number).find(|it| *it != in_use);
+            self.pack(next.unwrap_or(in_use));
+        }
+    }
+
+    /// Packs every page, as tests of the rules do between commands.
+    pub(crate) fn pack_all(&mut self) {
+        while let Some(&number) = self.open.keys().next() {
+            self.pack(number);
+        }
+    }
+
+    fn pack(&mut self, number: PageNumber) {
+        let Some(open) = self.open.get(&number) else {
+            return;
+        };
+        self.open_len -= open.messages.len();
+        self.memory.subtract(open.memory_bytes());
+        let packed = self.packed.get(&number);
+        self.memory
+            .subtract(packed.map_or(0, |it| it.messages.memory_bytes()));
+        let Some(page) = self.take_page(number) else {
+            return;
+        };
+        let part = PackedPart {
+            messages: Arc::new(PackedMessages::new(page.iter(number))),
+            rows: page.occupied,
+            live: page.occupied,
+        };
+        self.memory.add(part.messages.memory_bytes());
+        self.packed.insert(number, part);
+        self.last_packed = number;
+    }
+
+    /// Removes both parts of a page, without counting that, and returns all of its messages.
+    fn take_page(&mut self, number: PageNumber) -> Option<Arc<Page>> {
+        let open = self.open.remove(&number);
+        let Some(packed) = self.packed.remove(&number) else {
+            return open;
+        };
+        let page = PageView {
+            number,
+            open: open.as_deref(),
+            packed: Some(&packed),
+        };
+        Some(Arc::new(page.unpacked()))
+    }
+
+    /// The pages from this one on, in order.
+    fn pages_from(&self, first: PageNumber) -> impl Iterator<Item = PageView<'_>> {
+        let mut open = self.open.range(first..).peekable();
+        let mut packed = self.packed.range(first..).peekable();
+        std::iter::from_fn(move || {
+            let numbers = [open.peek().map(|it| it.0), packed.peek().map(|it| it.0)];
+            let number = *numbers.into_iter().flatten().min()?;
+            Some(PageView {
+                number,
+                open: open.next_if(|it| *it.0 == number).map(|it| &**it.1),
+                packed: packed.next_if(|it| *it.0 == number).map(|it| it.1),
+            })
+        })
+    }
+
     /// In order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (MessageKey, &StoredMessage)> {
-        self.by_number
-            .iter()
-            .flat_map(|(number, page)| keys_in(number.0, page.occupied).zip(&page.messages))
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
+        self.pages_from(PageNumber(0)).flat_map(PageView::messages)
     }
 
     /// The messages after this key, or all, in order.
     pub(crate) fn after(
         &self,
         key: Option<MessageKey>,
-    ) -> impl Iterator<Item = (MessageKey, &StoredMessage)> {
-        let first = key.map_or(PageNumber(0), |key| split(key).0);
-        let pages = self.by_number.range(first..);
-        let messages =
-            pages.flat_map(|(number, page)| keys_in(number.0, page.occupied).zip(&page.messages));
+    ) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
+        let pages = self.pages_from(key.map_or(PageNumber(0), PageNumber::of));
+        let messages = pages.flat_map(PageView::messages);
         messages.skip_while(move |(at, _)| key.is_some_and(|key| *at <= key))
     }
 
-    /// All pages in order.
-    pub(crate) fn into_pages(self) -> impl Iterator<Item = (PageNumber, Arc<Page>)> + Send {
-        self.by_number.into_iter()
+    /// The messages of one page, in order.
+    pub(crate) fn on_page(
+        &self,
+        number: PageNumber,
+    ) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
+        let page = PageView {
+            number,
+            open: self.open.get(&number).map(Arc::as_ref),
+            packed: self.packed.get(&number),
+        };
+        page.messages()
+    }
+
+    /// All pages in order. They are unpacked, and freed, one at a time.
+    pub(crate) fn into_pages(mut self) -> impl Iterator<Item = (PageNumber, Arc<Page>)> + Send {
+        std::iter::from_fn(move || {
+            let number = self.pages_from(PageNumber(0)).next()?.number;
+            Some((number, self.take_page(number)?))
+        })
+    }
+
+    /// The histories of dead letters, in order, from a clone of the pages.
+    pub(crate) fn histories(
+        &self,
+    ) -> impl Iterator<Item = (MessageKey, DeadLetterHistory)> + Send + use<> {
+        let pages = (self.totals.histories > 0).then(|| self.clone().into_pages());
+        pages.into_iter().flatten().flat_map(|(number, page)| {
+            let messages = page.iter(number);
+            let histories = messages.filter_map(|(key, it)| Some((key, it.history()?)));
+            histories.collect::<Vec<_>>()
+        })
     }
 
     /// Appends a page and returns its keys. `None` if the page is inconsistent or out of order.
@@ -212,38 +353,67 @@ impl Pages {
         number: PageNumber,
         page: Arc<Page>,
     ) -> Option<Vec<MessageKey>> {
-        let last = self.by_number.last_key_value().map(|(last, _)| *last);
-        if !page.is_sound() || last.is_some_and(|last| last >= number) {
+        if !page.is_sound() || self.pages_from(number).next().is_some() {
             return None;
         }
         number.0.checked_mul(KEYS_IN_A_WORD)?;
+        self.limit_open_messages(number);
         let keys = keys_in(number.0, page.occupied).collect();
-        self.len += page.messages.len() as u64;
-        let lengths = page
-            .content_locations()
-            .map(|location| u64::from(location.length));
-        self.content_bytes += lengths.sum::<u64>();
-        let allocations = page.messages.iter().map(StoredMessage::memory_bytes);
-        self.memory.add(allocations.sum());
-        self.memory
-            .resize::<StoredMessage>(0, page.messages.capacity());
-        self.by_number.insert(number, page);
+        page.messages.iter().for_each(|it| self.totals.add(it));
+        self.open_len += page.messages.len();
+        self.memory.add(page.memory_bytes());
+        self.open.insert(number, page);
         Some(keys)
     }
 
-    /// The number of pages that are shared with a clone.
+    /// The number of parts of pages that are not shared with a clone.
     #[cfg(test)]
-    pub(super) fn shared_pages(&self) -> usize {
-        let pages = self.by_number.values();
-        pages.filter(|page| Arc::strong_count(page) > 1).count()
+    pub(super) fn own_parts(&self) -> usize {
+        let open = self.open.values().map(Arc::strong_count);
+        let packed = self.packed.values();
+        let packed = packed.map(|it| Arc::strong_count(&it.messages));
+        open.chain(packed).filter(|owners| *owners == 1).count()
     }
 
     /// The approximate memory of the messages, without the names that they share.
     pub(crate) fn memory_bytes(&self) -> usize {
-        let pages = self.by_number.len();
         self.memory.bytes()
-            + pages * arc_bytes(size_of::<Page>())
-            + tree_bytes::<(PageNumber, usize)>(pages)
+            + tree_bytes::<(PageNumber, usize)>(self.open.len())
+            + tree_bytes::<(PageNumber, PackedPart)>(self.packed.len())
+    }
+
+    /// What the messages take on a node of release 0.4, which packs none, and has a map of the histories.
+    pub(crate) fn unpacked_bytes(&self) -> usize {
+        /// An entry of that map takes so much more than the allocation of a history.
+        const HISTORY_BYTES: usize = 13;
+        let each = allocation_bytes(64 * size_of::<StoredMessage>()) / 64;
+        let pages = self.open.len() + self.packed.len();
+        let bytes = usize::try_from(self.len()).unwrap_or(0) * each
+            + self.totals.allocations.bytes()
+            + self.totals.histories * HISTORY_BYTES
+            + pages * Page::EMPTY_BYTES
+            + tree_bytes::<(PageNumber, usize)>(pages);
+        // Pages with few messages have spare capacity.
+        bytes.max(self.memory_bytes())
+    }
+
+    fn read_all(&self) -> impl Iterator<Item = (MessageKey, Cow<'_, StoredMessage>)> {
+        self.iter().map(|(key, message)| (key, message.read()))
+    }
+}
+
+impl PartialEq for Pages {
+    fn eq(&self, other: &Self) -> bool {
+        self.read_all().eq(other.read_all())
+    }
+}
+
+impl Eq for Pages {}
+
+impl Hash for Pages {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.len());
+        self.read_all().for_each(|entry| entry.hash(state));
     }
 }
 

@@ -6,6 +6,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use crate::cluster::rules::RulesVersion;
 use crate::collections::paged_map::PagedMap;
 use crate::command::CommandError;
 use crate::ids::{QueueId, QueueKey};
@@ -45,6 +46,17 @@ impl Partition {
             messages: Messages::new(key),
             deduplication: Deduplication::default(),
         }
+    }
+
+    /// The approximate memory of its messages and ids.
+    pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> u64 {
+        (self.messages.memory_bytes(rules) + self.deduplication.memory_bytes()) as u64
+    }
+
+    /// The memory that is kept free so that all of its messages can become dead letters.
+    pub(crate) fn reserved_bytes(&self, rules: RulesVersion) -> u64 {
+        let policy = self.attributes.redrive_policy.as_ref();
+        policy.map_or(0, |_| self.messages.dead_letter_growth_bytes(rules))
     }
 
     /// Removes all messages, and clears the deduplication memory.
@@ -96,13 +108,18 @@ impl Partitions {
         partitions.map(|(_, partition)| Arc::unwrap_or_clone(partition))
     }
 
-    /// For an injected bug.
-    pub(crate) fn forget_duplicates(&mut self) {
+    /// For tests and injected bugs.
+    pub(crate) fn change_each(&mut self, change: impl Fn(&mut Partition)) {
         let queues: Vec<QueueKey> = self.iter().map(|(key, _)| key.clone()).collect();
         for key in queues {
             if let Ok(partition) = self.find_mut(&key) {
-                partition.deduplication = Deduplication::default();
+                change(partition);
             }
         }
+    }
+
+    /// For an injected bug.
+    pub(crate) fn forget_duplicates(&mut self) {
+        self.change_each(|it| it.deduplication = Deduplication::default());
     }
 }

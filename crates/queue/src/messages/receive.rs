@@ -64,7 +64,7 @@ impl Messages {
                     receipts.dead_letters.extend(self.take(key));
                 } else if !self.is_at_in_flight_limit() {
                     if let Some(max_bytes) = max_bytes {
-                        bytes += self.by_key.get(key).map_or(0, |it| it.content.length);
+                        bytes += self.by_key.view(key).map_or(0, |it| it.content().length);
                         if bytes > max_bytes && !receipts.received.is_empty() {
                             return receipts;
                         }
@@ -78,7 +78,10 @@ impl Messages {
 
     fn is_exhausted(&self, key: MessageKey, most_receives: Option<u32>) -> bool {
         let early = u32::from(is_injected(Bug::DeadLetterTooEarly));
-        most_receives.is_some_and(|most| self.own_deliveries(key) >= most.saturating_sub(early))
+        most_receives.is_some_and(|most| {
+            let deliveries = self.by_key.get(key).map_or(0, |it| it.own_deliveries());
+            deliveries >= most.saturating_sub(early)
+        })
     }
 
     /// The next messages to be received or to become dead letters: one message, or in a FIFO queue up to `wanted`
@@ -160,11 +163,7 @@ impl Messages {
             Order::Standard(_) => None,
             Order::Fifo { .. } => Some(SequenceNumber(key.0)),
         };
-        let mut received = message.as_received(queue, key, sequence_number);
-        if let Some(history) = self.dead_letter_histories.get(&key) {
-            received.sent_at = history.sent_at(message);
-        }
-        received
+        message.as_received(queue, key, sequence_number)
     }
 
     /// Returns the messages of an earlier attempt with the same id again, and restarts their visibility timeout.

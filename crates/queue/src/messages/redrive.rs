@@ -211,7 +211,8 @@ impl State {
         context: &mut Context<'_>,
     ) -> Result<Step, CommandError> {
         let message = self.partitions.find(from)?.messages.visible_message(key);
-        let message_group = message.and_then(|it| it.group()).map(|it| &**it);
+        let message_group = message.and_then(|it| it.group().cloned());
+        let message_group = message_group.as_deref();
         let group = self.next_group_of(&to, message_group);
         match group {
             Some(_) if self.needs_full_channel(&to, message_group) => return Ok(Step::ChannelFull),

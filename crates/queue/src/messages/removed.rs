@@ -63,14 +63,15 @@ impl Messages {
     }
 
     pub(super) fn copy(&self, key: MessageKey) -> Option<Removed> {
-        let mut message = self.by_key.get(key)?.clone();
-        let history = self.dead_letter_histories.get(&key).copied();
-        let retention_start = message.sent_at;
+        let mut message = self.by_key.get(key)?.into_owned();
+        let (history, retention_start) = (message.history(), message.sent_at);
+        let notification = message.notification().map(StoredNotification::unpacked);
         // In the next queue, the original send time counts.
-        message.sent_at = history.map_or(retention_start, |history| history.sent_at(&message));
+        message.sent_at = message.first_sent_at();
+        message.keep_encoded();
         Some(Removed {
             key,
-            notification: message.take_notification().map(|it| it.unpacked()),
+            notification,
             message,
             retention_start,
             history,
@@ -95,9 +96,9 @@ impl Messages {
             (removed.key, removed.history, removed.retention_start);
         let mut message = self.adopt(removed);
         message.sent_at = retention_start;
-        self.insert_as(key, now, Delay::None, message);
         if let Some(history) = history {
-            self.dead_letter_histories.insert(key, history);
+            message.set_history(history);
         }
+        self.insert_as(key, now, Delay::None, message);
     }
 }

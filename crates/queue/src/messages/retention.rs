@@ -2,11 +2,73 @@
 
 use zonemq_bug_injection::{Bug, is_injected};
 
+use super::pages::{PageNumber, Pages};
 use super::stored_message::StoredMessage;
 use super::{Messages, Order};
+use crate::collections::paged_map::PagedMap;
+use crate::collections::paged_set::PagedSet;
 use crate::ids::MessageKey;
 use crate::state::skipped_time::SkippedTime;
 use crate::time::{Millis, Seconds};
+
+/// The dead letters of a standard queue by age. Only the oldest of each page is listed, so this takes little memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Older {
+    by_age: PagedSet<(Millis, MessageKey)>,
+    by_page: PagedMap<PageNumber, (Millis, MessageKey)>,
+    len: u64,
+}
+
+impl Older {
+    pub(super) fn len(&self) -> u64 {
+        self.len
+    }
+
+    fn insert(&mut self, sent_at: Millis, key: MessageKey) {
+        self.len += 1;
+        let page = PageNumber::of(key);
+        if self
+            .by_page
+            .get(&page)
+            .is_none_or(|it| (sent_at, key) < *it)
+        {
+            self.set_oldest(page, Some((sent_at, key)));
+        }
+    }
+
+    /// Called when the letter has left `messages`.
+    pub(super) fn remove(&mut self, key: MessageKey, messages: &Pages) {
+        self.len -= 1;
+        let page = PageNumber::of(key);
+        if self.by_page.get(&page).is_some_and(|(_, it)| *it == key) {
+            let letters = messages.on_page(page).filter(|(_, it)| it.is_dead_letter());
+            self.set_oldest(page, letters.map(|(key, it)| (it.sent_at(), key)).min());
+        }
+    }
+
+    fn set_oldest(&mut self, page: PageNumber, oldest: Option<(Millis, MessageKey)>) {
+        let before = match oldest {
+            Some(letter) => {
+                self.by_age.insert(letter);
+                self.by_page.insert(page, letter)
+            }
+            None => self.by_page.remove(&page),
+        };
+        if let Some(letter) = before {
+            self.by_age.remove(&letter);
+        }
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.by_age.memory_bytes() + self.by_page.memory_bytes()
+    }
+
+    /// What the list takes on a node of release 0.4, which has an entry for each letter.
+    pub(super) fn unpacked_bytes(&self) -> usize {
+        const ENTRY_BYTES: usize = 18;
+        usize::try_from(self.len).unwrap_or(0) * ENTRY_BYTES
+    }
+}
 
 impl Messages {
     /// Whether the message is in `older`: in a standard queue, a dead letter keeps its age.
@@ -16,7 +78,7 @@ impl Messages {
 
     pub(super) fn age(&mut self, key: MessageKey, message: &StoredMessage) {
         if self.keeps_its_age(message) {
-            self.older.insert((message.sent_at, key));
+            self.older.insert(message.sent_at, key);
         } else {
             self.aging.insert(key);
         }
@@ -37,11 +99,9 @@ impl Messages {
 
     /// The message that expires first, and when it was sent.
     pub(super) fn oldest(&self) -> Option<(Millis, MessageKey)> {
-        let aging = self.aging.first().and_then(|key| {
-            let message = self.by_key.get(key)?;
-            Some((message.sent_at, key))
-        });
-        let older = self.older.first().copied();
+        let aging = self.aging.first();
+        let aging = aging.and_then(|key| Some((self.by_key.view(key)?.sent_at(), key)));
+        let older = self.older.by_age.first().copied();
         aging.into_iter().chain(older).min()
     }
 }

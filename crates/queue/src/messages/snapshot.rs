@@ -60,8 +60,8 @@ impl Messages {
         };
         let attempts = attempts.into_iter().flatten();
         let groups = groups.into_iter().flatten();
+        let histories = self.by_key.histories();
         let pages = self.by_key.into_pages();
-        let dead_letter_histories = self.dead_letter_histories.into_iter();
         std::iter::once(numbers)
             .chain(attempts.map(|(id, attempt)| MessagesPart::Attempt(id, attempt)))
             .chain(groups.map(|(name, memory)| MessagesPart::Group(name, memory)))
@@ -70,10 +70,7 @@ impl Messages {
                 let parts = parts.map(|(key, it)| MessagesPart::Notification(key, it));
                 std::iter::once(MessagesPart::Page(number, page)).chain(parts)
             }))
-            .chain(
-                dead_letter_histories
-                    .map(|(key, history)| MessagesPart::DeadLetterHistory(key, history)),
-            )
+            .chain(histories.map(|(key, history)| MessagesPart::DeadLetterHistory(key, history)))
     }
 
     /// Restores the next part. `None` if it is inconsistent.
@@ -112,11 +109,12 @@ impl Messages {
                 let stored = StoredNotification::new(&notification, &mut self.origins, |it| {
                     headings.intern(it)
                 });
-                self.by_key.set_notification(key, stored)?;
+                self.by_key
+                    .add_fields(key, |it| it.set_notification(stored))?;
             }
             (MessagesPart::DeadLetterHistory(key, brought), _) => {
-                self.by_key.get(key)?;
-                self.dead_letter_histories.insert(key, brought);
+                self.by_key.view(key).filter(|it| it.is_dead_letter())?;
+                self.by_key.add_fields(key, |it| it.set_history(brought))?;
             }
             (MessagesPart::Attempt(..), Order::Standard(_))
             | (MessagesPart::Group(..), Order::Fifo { .. }) => return None,
@@ -129,7 +127,7 @@ impl Messages {
         if key.0 >= self.next {
             return None;
         }
-        let mut message = self.by_key.get(key)?.clone();
+        let mut message = self.by_key.get(key)?.into_owned();
         self.share_names(&mut message);
         self.age(key, &message);
         let group = message.group();

@@ -15,7 +15,7 @@ use crate::messages::identity::{self, Identity};
 use crate::messages::receipt_handle::ReceiptHandle;
 use crate::time::Millis;
 
-/// A message as stored in the state. There can be millions, so it is kept small.
+/// A message as stored in the state, unless it is [packed](super::pages).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct StoredMessage {
     id: MessageId,
@@ -57,7 +57,7 @@ impl StoredMessage {
     pub(super) fn moved(&self, now: Millis, identity: Identity) -> StoredMessage {
         let mut moved = StoredMessage::new(now, identity, self.content, self.group().cloned());
         if let Some(id) = self.dead_letter_id() {
-            moved.optional.fields_mut().dead_letter_id = Some(Box::new(id));
+            moved.set_dead_letter_id(id);
         }
         if let Some(notification) = self.notification() {
             moved.set_notification(notification.clone());
@@ -77,7 +77,7 @@ impl StoredMessage {
         self.optional.fields()?.dead_letter_source.as_ref()
     }
 
-    fn dead_letter_id(&self) -> Option<MessageId> {
+    pub(super) fn dead_letter_id(&self) -> Option<MessageId> {
         self.optional.fields()?.dead_letter_id.as_deref().copied()
     }
 
@@ -89,8 +89,44 @@ impl StoredMessage {
         self.optional.set_notification(notification);
     }
 
-    pub(super) fn take_notification(&mut self) -> Option<StoredNotification> {
-        self.optional.take_notification()
+    /// `None` unless it became a dead letter under rules 3 or later.
+    pub(super) fn history(&self) -> Option<DeadLetterHistory> {
+        self.optional.history()
+    }
+
+    /// Only for a message with a dead-letter source.
+    pub(super) fn set_history(&mut self, history: DeadLetterHistory) {
+        self.optional.set_history(history);
+    }
+
+    /// Drops the notification and the history, which are not encoded with the message.
+    pub(super) fn keep_encoded(&mut self) {
+        self.optional.keep_encoded();
+    }
+
+    /// Whether it is a notification whose data is stored separately, and has no other optional fields.
+    pub(super) fn has_empty_fields(&self) -> bool {
+        self.optional.is_empty()
+    }
+
+    pub(super) fn set_empty_fields(&mut self) {
+        self.optional = Optional::empty();
+    }
+
+    /// How often its queue has delivered it, without the deliveries of previous queues.
+    pub(super) fn own_deliveries(&self) -> u32 {
+        let history = self.history();
+        let history = history.filter(|_| !is_injected(Bug::ReceivesElsewhereCount));
+        self.receive_count
+            .saturating_sub(history.map_or(0, |it| it.receive_count))
+    }
+
+    /// When it was first sent, as shown to receivers.
+    pub(super) fn first_sent_at(&self) -> Millis {
+        match self.history() {
+            Some(history) if history.moved_at().is_none() => history.sent_at,
+            Some(_) | None => self.sent_at,
+        }
     }
 
     pub(super) fn visibility(&self) -> Visibility {
@@ -114,9 +150,8 @@ impl StoredMessage {
         self.optional.fields_mut().dead_letter_source = Some(source);
     }
 
-    /// Makes the message id the deduplication id as well.
-    pub(super) fn deduplicate_by_id(&mut self) {
-        let id = self.id;
+    /// Sets the deduplication id of a dead letter in a FIFO queue.
+    pub(super) fn set_dead_letter_id(&mut self, id: MessageId) {
         self.optional.fields_mut().dead_letter_id = Some(Box::new(id));
     }
 
@@ -153,7 +188,7 @@ impl StoredMessage {
                 token: identity::token(self.secret, self.receive_count),
             },
             content: self.content,
-            sent_at: self.sent_at,
+            sent_at: self.first_sent_at(),
             first_received_at: self.first_received_at,
             receive_count: self.receive_count,
             message_group: self.group().map(|group| group.as_ref().to_owned()),
@@ -172,7 +207,7 @@ pub(crate) struct DeadLetterHistory {
     pub(super) receive_count: u32,
     /// When the message was first sent, as shown to receivers. With the bit [`IS_TIME_OF_MOVE`], the message has kept that
     /// time itself, and this one is when it became a dead letter.
-    sent_at: Millis,
+    pub(super) sent_at: Millis,
 }
 
 const IS_TIME_OF_MOVE: u64 = 1 << 63;
@@ -194,11 +229,6 @@ impl DeadLetterHistory {
                 sent_at
             },
         }
-    }
-
-    /// When this letter was first sent.
-    pub(super) fn sent_at(self, letter: &StoredMessage) -> Millis {
-        self.moved_at().map_or(self.sent_at, |_| letter.sent_at)
     }
 
     /// `None` if the retention period of the letter began with its move, or if that was before rules 14.

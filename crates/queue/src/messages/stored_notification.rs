@@ -15,12 +15,12 @@ use crate::topics::subscription::{Heading, Notification};
 /// falls behind the others much more.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StoredNotification {
-    origin: Arc<Origin>,
+    pub(super) origin: Arc<Origin>,
     /// As bytes, which need no alignment.
-    id: [u8; 16],
-    published_at: Millis,
+    pub(super) id: [u8; 16],
+    pub(super) published_at: Millis,
     /// Shared by all copies of the message. `None` for [`Heading::Plain`].
-    heading: Option<Arc<Heading>>,
+    pub(super) heading: Option<Arc<Heading>>,
 }
 
 /// The data that all notifications of a subscription share.
@@ -81,11 +81,14 @@ impl StoredNotification {
         })
     }
 
-    /// The memory of the heading. It counts for each copy, because any of them may be the last one that is left.
+    /// The memory of its heading.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.heading.as_ref().map_or(0, |heading| {
-            let subject = heading.subject().map_or(0, |it| arc_bytes(it.len()));
-            arc_bytes(size_of::<Heading>()) + subject
-        })
+        self.heading.as_deref().map_or(0, heading_bytes)
     }
+}
+
+/// The memory of a heading. It counts for each copy, because any of them may be the last one that is left.
+pub(super) fn heading_bytes(heading: &Heading) -> usize {
+    let subject = heading.subject().map_or(0, |it| arc_bytes(it.len()));
+    arc_bytes(size_of::<Heading>()) + subject
 }

@@ -82,19 +82,6 @@ impl Backlog {
 }
 
 #[test]
-fn a_message_in_a_backlog_takes_at_most_120_bytes() {
-    let count = 100_000;
-    let backlog = Backlog::of(count);
-    let size_bytes = backlog.messages().memory_bytes() as u64;
-    assert_eq!(backlog.messages().counts().visible, count);
-    assert!(
-        size_bytes <= 120 * count,
-        "{} bytes a message",
-        size_bytes / count
-    );
-}
-
-#[test]
 fn clones_of_a_backlog_share_messages_and_do_not_change() {
     let mut backlog = Backlog::of(20_000);
     let before = backlog.state.hash();
@@ -102,8 +89,7 @@ fn clones_of_a_backlog_share_messages_and_do_not_change() {
     let queue_of = |state: &State| std::ptr::from_ref(state.partitions.find(&queue()).unwrap());
     assert_eq!(queue_of(&clone), queue_of(&backlog.state));
     backlog.take();
-    let pages = 20_000_usize.div_ceil(64);
-    assert_eq!(backlog.messages().by_key.shared_pages(), pages - 1);
+    assert!(backlog.messages().by_key.own_parts() <= 2);
     assert_eq!(clone.hash(), before);
     assert_ne!(backlog.state.hash(), before);
 }
@@ -119,7 +105,7 @@ fn a_drained_backlog_frees_its_memory() {
         }
     }
     assert_eq!(taken, 20_000);
-    assert_eq!(backlog.messages().memory_bytes(), 0);
+    assert_eq!(backlog.messages().memory_bytes(RulesVersion::NEWEST), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }
 
@@ -132,6 +118,6 @@ fn a_purged_backlog_frees_its_memory() {
         cooldown: Cooldown::Off,
     });
     purged.expect("purged");
-    assert_eq!(backlog.messages().memory_bytes(), 0);
+    assert_eq!(backlog.messages().memory_bytes(RulesVersion::NEWEST), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }

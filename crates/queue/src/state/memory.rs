@@ -1,6 +1,7 @@
 //! An estimate of the memory of the state, from counters. It takes time for each queue and topic, not for each message.
 //!
-//! Replicas can differ a little, because loading a snapshot leaves less spare capacity. So no command may depend on it.
+//! Replicas can differ a little, because loading a snapshot leaves less spare capacity, and other messages open. So no
+//! command may depend on it.
 
 use super::State;
 use crate::ids::{QueueKey, TopicKey};
@@ -10,23 +11,30 @@ use crate::time::Millis;
 const EXPIRED_ID_GRACE_MILLIS: u64 = 30_000;
 
 impl State {
-    /// The approximate memory of the whole state.
+    /// The approximate memory of the whole state. While the rules allow nodes that do not pack messages, it is the
+    /// memory on such a node, so that none is overfilled during an upgrade or on the way back.
     pub fn memory_bytes(&self) -> u64 {
         let queues: usize = self.catalog.iter().map(|(_, it)| it.memory_bytes()).sum();
         let others = self.topics.memory_bytes()
             + self.channels.memory_bytes()
             + self.sessions.memory_bytes();
-        let messages: u64 = self.memory_of_queues().map(|(_, bytes)| bytes).sum();
-        messages + (queues + others) as u64
+        let partitions = self.partitions.iter();
+        let messages = partitions.map(|(_, it)| it.memory_bytes(self.cluster.rules));
+        messages.sum::<u64>() + (queues + others) as u64
+    }
+
+    /// The memory that the state needs besides if all messages in queues with a redrive policy become dead letters.
+    pub fn reserved_bytes(&self) -> u64 {
+        let partitions = self.partitions.iter();
+        let each = partitions.map(|(_, it)| it.reserved_bytes(self.cluster.rules));
+        each.sum()
     }
 
     /// The approximate memory of the messages, deduplication ids and receive attempts of each queue, including the
-    /// outboxes of HTTP endpoints. It is 0 for a queue that has none.
+    /// outboxes of HTTP endpoints, with its [reserve](Self::reserved_bytes). It is 0 for a queue that has none.
     pub fn memory_of_queues(&self) -> impl Iterator<Item = (&QueueKey, u64)> {
-        self.partitions.iter().map(|(key, partition)| {
-            let bytes = partition.messages.memory_bytes() + partition.deduplication.memory_bytes();
-            (key, bytes as u64)
-        })
+        let (partitions, rules) = (self.partitions.iter(), self.cluster.rules);
+        partitions.map(move |(key, it)| (key, it.memory_bytes(rules) + it.reserved_bytes(rules)))
     }
 
     /// Idle FIFO queues that keep expired ids of messages or receive attempts. GetQueueAttributes drops them.

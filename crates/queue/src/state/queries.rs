@@ -177,19 +177,6 @@ impl State {
         queued.chain(self.channels.items().filter_map(Item::content))
     }
 
-    /// The same without duplicates: queues that are subscribed to a topic share the contents of its messages.
-    pub fn distinct_content_locations(&self) -> Vec<ContentLocation> {
-        // Growing the list would need up to three times its size.
-        let mut all = Vec::with_capacity(usize::try_from(self.messages()).unwrap_or(0));
-        all.extend(self.content_locations());
-        if !self.topics.is_empty() || self.channels.are_used() {
-            all.sort_unstable();
-            all.dedup();
-            all.shrink_to_fit();
-        }
-        all
-    }
-
     /// The `KmsMasterKeyId` with which new messages of a queue are encrypted, or an empty string for the default key.
     /// `None` if messages are not encrypted.
     pub fn master_key_of_queue(&self, queue: &QueueKey) -> Option<String> {

@@ -19,10 +19,8 @@ fn a_publish_reaches_all_queues_raw_or_in_an_envelope() {
     ];
     let published = server.ok("Publish", &publish);
     let state = &server.logged.state;
-    assert_eq!(
-        (state.messages(), state.distinct_content_locations().len()),
-        (2, 1)
-    );
+    let contents: std::collections::BTreeSet<_> = state.content_locations().collect();
+    assert_eq!((state.messages(), contents.len()), (2, 1));
     // The resulting state must survive a snapshot.
     server.logged.restore_from_snapshot();
     let raw = server.receive("raw");

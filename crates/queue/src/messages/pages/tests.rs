@@ -5,9 +5,17 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
+use crate::collections::interner::Interner;
+use crate::ids::{MessageId, SubscriptionId};
 use crate::message::ContentLocation;
+use crate::messages::fair_order::Position;
 use crate::messages::identity::Identity;
+use crate::messages::stored_notification::StoredNotification;
+use crate::messages::visibility::Visibility;
+use crate::state::hash::stable_hash;
+use crate::testing::{queue_key, topic_key};
 use crate::time::Millis;
+use crate::topics::subscription::{Heading, Notification};
 
 fn message(number: u64) -> StoredMessage {
     let location = ContentLocation {
@@ -15,7 +23,65 @@ fn message(number: u64) -> StoredMessage {
         offset: 0,
         length: 1,
     };
-    StoredMessage::new(Millis(number), Identity::derived(1, 2, 3), location, None)
+    let identity = Identity::derived(number.into(), 2, 3);
+    StoredMessage::new(Millis(number), identity, location, None)
+}
+
+/// A message with any values, and any combination of optional fields.
+fn any_message() -> impl Strategy<Value = StoredMessage> {
+    let numbers = prop::array::uniform8(prop_oneof![0..3_u64, any::<u64>()]);
+    let others = (any::<[u128; 3]>(), any::<[u32; 4]>(), any::<[bool; 7]>());
+    (numbers, others, 0..5_usize).prop_map(|(numbers, (ids, counts, has), state)| {
+        let (times, [index, secret]) = (numbers.map(Millis), [numbers[6], numbers[7]]);
+        let (id, [offset, length, ..]) = (MessageId(ids[0]), counts);
+        let content = ContentLocation {
+            index,
+            offset,
+            length,
+        };
+        let group = has[0].then(|| Arc::from(index.to_string()));
+        let mut message = StoredMessage::new(times[0], Identity { id, secret }, content, group);
+        (message.first_received_at, message.last_received_at) = (times[1], times[2]);
+        message.receive_count = counts[2];
+        let states = [
+            Visibility::Visible,
+            Visibility::VisibleAtTheBack(Position(numbers[3])),
+            Visibility::Delayed { until: times[3] },
+            Visibility::InFlight { until: times[3] },
+            Visibility::DelayedByQueue,
+        ];
+        message.set_visibility(states[state]);
+        if has[1] {
+            message.set_dead_letter_source(Arc::new(queue_key(&secret.to_string())));
+        }
+        if has[1] && has[2] {
+            let (receive_count, sent_at) = (counts[3], times[4]);
+            message.set_history(DeadLetterHistory {
+                receive_count,
+                sent_at,
+            });
+        }
+        if has[3] {
+            message.set_dead_letter_id(MessageId(ids[usize::from(has[2])]));
+        }
+        if has[4] {
+            let notification = Notification {
+                topic: Arc::new(topic_key("t")),
+                subscription: SubscriptionId(index.into()),
+                id: MessageId(ids[2]),
+                heading: Heading::of(None, has[5].then(|| secret.to_string().into())),
+                published_at: times[5],
+            };
+            let (origins, share) = (&mut Interner::default(), |it: &Heading| {
+                Arc::new(it.clone())
+            });
+            message.set_notification(StoredNotification::new(&notification, origins, share));
+        }
+        if has[6] {
+            message.keep_encoded();
+        }
+        message
+    })
 }
 
 #[derive(Clone, Debug)]
@@ -23,6 +89,7 @@ enum Step {
     Insert(u64),
     Remove(u64),
     Change(u64),
+    Pack(u64),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -30,17 +97,40 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         3 => key.clone().prop_map(Step::Insert),
         2 => key.clone().prop_map(Step::Remove),
-        1 => key.prop_map(Step::Change),
+        1 => key.clone().prop_map(Step::Change),
+        1 => key.prop_map(Step::Pack),
     ]
 }
 
 fn assert_holds(pages: &Pages, expected: &BTreeMap<MessageKey, StoredMessage>) {
     assert_eq!(pages.len(), expected.len() as u64);
-    let expected = expected.iter().map(|(key, message)| (*key, message));
-    assert!(pages.iter().eq(expected));
+    let expected = expected
+        .iter()
+        .map(|(key, message)| (*key, Cow::Borrowed(message)));
+    assert!(pages.read_all().eq(expected));
+    let open = pages.open.values().map(|it| it.memory_bytes());
+    let packed = pages.packed.values().map(|it| it.messages.memory_bytes());
+    assert_eq!(pages.memory.bytes(), open.chain(packed).sum::<usize>());
 }
 
 proptest! {
+    #[test]
+    fn packing_keeps_every_field_of_every_message(
+        messages in prop::collection::btree_map((0..130_u64).prop_map(MessageKey), any_message(), 0..60),
+    ) {
+        let mut pages = Pages::default();
+        for (key, message) in &messages {
+            pages.insert(*key, message.clone());
+        }
+        let open = pages.clone();
+        pages.pack_all();
+        assert_holds(&pages, &messages);
+        let fields = |(_, it): (_, MessageView<'_>)| (it.id(), it.content(), it.sent_at(), it.is_dead_letter());
+        prop_assert!(pages.iter().map(fields).eq(open.iter().map(fields)));
+        prop_assert!(pages.histories().eq(open.histories()));
+        prop_assert_eq!(stable_hash(&pages), stable_hash(&open));
+    }
+
     #[test]
     fn message_pages_behave_like_a_map_and_their_clones_are_unaffected_by_writes(
         before in prop::collection::vec(step(), 0..200),
@@ -61,9 +151,10 @@ proptest! {
                     let key = MessageKey(key);
                     assert_eq!(pages.remove(key), expected.remove(&key));
                 }
+                Step::Pack(key) => pages.pack(PageNumber::of(MessageKey(key))),
                 Step::Change(key) => {
                     let key = MessageKey(key);
-                    assert_eq!(pages.get(key), expected.get(&key));
+                    assert_eq!(pages.get(key).as_deref(), expected.get(&key));
                     let changed = pages.get_mut(key).map(|it| *it = message(number));
                     let expected = expected.get_mut(&key).map(|it| *it = message(number));
                     assert_eq!(changed, expected);
@@ -114,9 +205,36 @@ fn message_page_is_filled_to_capacity_even_if_it_was_cloned() {
         }
         assert_eq!(pages.len(), 64);
         assert_eq!(clone.map(|clone| clone.len()), Some(cloned_at));
-        let page = pages.by_number.get(&PageNumber(0)).expect("a page");
+        let page = pages.open.get(&PageNumber(0)).expect("a page");
         assert_eq!(page.messages.capacity(), 64);
     }
+}
+
+#[test]
+fn changes_on_every_page_leave_only_few_messages_open() {
+    let mut pages = Pages::default();
+    for key in 0..64_000 {
+        pages.insert(MessageKey(key), message(key));
+    }
+    let before = pages.memory_bytes();
+    for key in (0..64_000).step_by(16) {
+        pages.get_mut(MessageKey(key)).unwrap().receive_count = 1;
+        assert!(pages.open_len <= OPEN_MESSAGES + 250 + 1);
+    }
+    assert!(pages.memory_bytes() < before + before / 20);
+}
+
+#[test]
+fn removals_on_every_page_free_memory() {
+    let mut pages = Pages::default();
+    for key in 0..64_000 {
+        pages.insert(MessageKey(key), message(key));
+    }
+    let before = pages.memory_bytes();
+    for key in (0..64_000).filter(|key| key % 8 != 0) {
+        pages.remove(MessageKey(key));
+    }
+    assert!(pages.memory_bytes() < before / 3);
 }
 
 #[test]

@@ -6,16 +6,22 @@ use crate::cluster::rules::RulesVersion;
 use crate::command::{Command, Outcome};
 use crate::ids::MessageId;
 use crate::message::NewMessage;
-use crate::queues::attributes::Tags;
+use crate::queues::attributes::{AttributeChanges, Change, RedrivePolicy, Tags};
 use crate::testing::{self, LoggedState, queue_key, topic_key};
 use crate::time::Seconds;
 use crate::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
 
-const COUNT: u64 = 6_400;
+const COUNT: u64 = 3_200;
+/// The rules of the last release that does not pack messages.
+const UNPACKED: RulesVersion = RulesVersion(14);
 
 /// A state with a topic to which these queues are subscribed.
 fn subscribed(topic: &str, queues: &[&str]) -> LoggedState {
-    let mut logged = LoggedState::new(RulesVersion::NEWEST);
+    subscribed_under(RulesVersion::NEWEST, topic, queues)
+}
+
+fn subscribed_under(rules: RulesVersion, topic: &str, queues: &[&str]) -> LoggedState {
+    let mut logged = LoggedState::new(rules);
     let create = TopicCommand::Create {
         topic: topic_key(topic),
         attributes: TopicAttributes::default(),
@@ -65,27 +71,118 @@ fn queued_bytes(logged: &LoggedState) -> u64 {
     logged.state.memory_of_queues().map(|(_, it)| it).sum()
 }
 
+/// Without the few messages that stay open however long a queue is.
+fn bytes_of_each(logged: &mut LoggedState) -> u64 {
+    let partitions = &mut logged.state.partitions;
+    partitions.change_each(|it| it.messages.pack_all());
+    queued_bytes(logged) / COUNT
+}
+
 #[track_caller]
 fn assert_each_takes(mut logged: LoggedState, bytes: std::ops::Range<u64>) {
-    let before = queued_bytes(&logged) / COUNT;
+    let before = bytes_of_each(&mut logged);
     logged.restore_from_snapshot();
-    let after = queued_bytes(&logged) / COUNT;
+    let after = bytes_of_each(&mut logged);
     assert!(bytes.contains(&before), "{before} bytes");
     assert!(bytes.contains(&after), "{after} bytes after a restart");
 }
 
-#[test]
-fn a_notification_takes_about_160_bytes() {
-    let mut logged = subscribed("t", &["q"]);
-    for _ in 0..COUNT {
-        publish(&mut logged, "t", testing::message("body"), Part::Message);
+/// Bodies of different sizes, a few milliseconds apart.
+fn fill(logged: &mut LoggedState, add: impl Fn(&mut LoggedState, u64, NewMessage)) {
+    for number in 0..COUNT {
+        logged.now.0 += number % 7;
+        let size = 200 + usize::try_from(number * 37 % 1_800).unwrap();
+        add(logged, number, testing::message(vec![b'x'; size]));
     }
-    assert_each_takes(logged, 155..170);
 }
 
 #[test]
-fn a_fifo_message_takes_about_360_bytes_with_uuids_and_590_with_the_longest_ids() {
-    for (width, bytes) in [(36, 330..380), (128, 555..605)] {
+fn a_waiting_message_takes_at_most_40_bytes_and_counts_with_115_until_all_nodes_pack() {
+    for (rules, bytes) in [(RulesVersion::NEWEST, 30..41), (UNPACKED, 112..118)] {
+        let mut logged = subscribed_under(rules, "t", &["q"]);
+        fill(&mut logged, |logged, _, it| send(logged, "q", it));
+        assert_each_takes(logged, bytes);
+    }
+}
+
+#[test]
+fn a_notification_takes_at_most_60_bytes_and_counts_with_165_until_all_nodes_pack() {
+    for (rules, bytes) in [(RulesVersion::NEWEST, 45..61), (UNPACKED, 160..170)] {
+        let mut logged = subscribed_under(rules, "t", &["q"]);
+        fill(&mut logged, |logged, _, it| {
+            publish(logged, "t", it, Part::Message)
+        });
+        assert_each_takes(logged, bytes);
+    }
+}
+
+#[test]
+fn a_fifo_message_of_20_groups_takes_at_most_55_bytes_after_five_minutes() {
+    let mut logged = subscribed("t.fifo", &["q.fifo"]);
+    fill(&mut logged, |logged, number, mut message| {
+        message.content.deduplication_id = Some(number.to_string());
+        message.message_group = Some((number % 20).to_string());
+        send(logged, "q.fifo", message);
+    });
+    logged.now = logged.now + Seconds(301);
+    let queue = queue_key("q.fifo");
+    logged
+        .execute(Command::GetQueueAttributes { queue })
+        .unwrap();
+    assert_each_takes(logged, 35..56);
+}
+
+/// Fills the queue `q`, which has a dead-letter queue. Returns its size and its reserve for each message.
+fn fill_with_redrive_policy(logged: &mut LoggedState) -> [u64; 2] {
+    let policy = RedrivePolicy {
+        dead_letter_queue: queue_key("letters"),
+        max_receive_count: 3,
+    };
+    let attributes = AttributeChanges {
+        redrive_policy: Some(Change::Set(policy)),
+        ..AttributeChanges::default()
+    };
+    let create = testing::create_queue_with(queue_key("q"), attributes);
+    logged.execute(create).unwrap();
+    fill(logged, |logged, _, it| send(logged, "q", it));
+    [bytes_of_each(logged), logged.state.reserved_bytes() / COUNT]
+}
+
+/// Receives each message of `q` until it is a dead letter.
+fn exhaust(logged: &mut LoggedState) {
+    for _ in 0..4 {
+        for _ in 0..COUNT / 10 {
+            logged.now.0 += 1;
+            logged
+                .execute(testing::receive(queue_key("q"), 10))
+                .unwrap();
+        }
+        logged.now = logged.now + Seconds(30);
+    }
+    assert_eq!(logged.state.reserved_bytes(), 0, "none is left");
+}
+
+#[test]
+fn a_message_with_a_redrive_policy_counts_with_its_size_as_a_dead_letter_of_at_most_60_bytes() {
+    let mut logged = subscribed("t", &["letters"]);
+    let [counted, reserved] = fill_with_redrive_policy(&mut logged);
+    assert!(reserved > 0 && counted <= 62, "{counted} bytes");
+    exhaust(&mut logged);
+    assert!(bytes_of_each(&mut logged) <= counted);
+    assert_each_takes(logged, 40..61);
+}
+
+#[test]
+fn until_all_nodes_pack_nothing_is_reserved_and_a_dead_letter_counts_with_270_bytes() {
+    let mut logged = subscribed_under(UNPACKED, "t", &["letters"]);
+    assert_eq!(fill_with_redrive_policy(&mut logged)[1], 0);
+    exhaust(&mut logged);
+    assert_each_takes(logged, 255..285);
+}
+
+#[test]
+fn a_fifo_message_takes_about_300_bytes_with_uuids_and_530_with_the_longest_ids() {
+    for (width, bytes) in [(36, 270..320), (128, 495..545)] {
         let mut logged = subscribed("t", &[]);
         logged
             .execute(testing::create_queue(queue_key("q.fifo")))

@@ -1,0 +1,153 @@
+//! A table of numbers in little memory: each column has a base, and as many bits for a row as its range needs.
+
+use super::memory::allocation_bytes;
+
+/// Up to 255 rows of `N` numbers, which cannot be changed. `N` is at most 32.
+///
+/// Numbers are compared as signed ones, so a column of small negative and positive differences is narrow too.
+#[derive(Debug)]
+pub(crate) struct Columns<const N: usize> {
+    /// A bit for each column that is not all zeros. The others take no memory.
+    used: u32,
+    rows: u8,
+    /// In bits.
+    widths: [u8; N],
+    /// The bases of the used columns, and then their bits, column by column.
+    words: Box<[u64]>,
+}
+
+/// The numbers of the bits that are set, in order.
+fn ones(mut bits: u32) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let lowest = (bits != 0).then(|| bits.trailing_zeros())?;
+        bits &= bits - 1;
+        Some(lowest as usize)
+    })
+}
+
+impl<const N: usize> Columns<N> {
+    pub(crate) fn new(rows: &[[u64; N]]) -> Self {
+        const { assert!(N <= 32) };
+        let mut any = [0; N];
+        for row in rows {
+            any.iter_mut().zip(row).for_each(|(any, it)| *any |= it);
+        }
+        let used = (0..N).fold(0, |used, at| used | u32::from(any[at] != 0) << at);
+        let (mut bases, mut widths) = ([0; N], [0; N]);
+        let mut bits = 0;
+        for column in ones(used) {
+            let values = rows.iter().map(|row| row[column].cast_signed());
+            let (min, max) = values.fold((i64::MAX, i64::MIN), |(min, max), it| {
+                (min.min(it), max.max(it))
+            });
+            let width = u64::BITS - max.abs_diff(min).leading_zeros();
+            bases[column] = min.cast_unsigned();
+            widths[column] = u8::try_from(width).expect("at most 64");
+            bits += 64 + width as usize * rows.len();
+        }
+        let mut words = Vec::with_capacity(bits.div_ceil(64));
+        words.extend(ones(used).map(|column| bases[column]));
+        let (mut word, mut filled) = (0, 0);
+        for column in ones(used).filter(|column| widths[*column] > 0) {
+            let width = u32::from(widths[column]);
+            for row in rows {
+                let value = row[column].wrapping_sub(bases[column]);
+                word |= value << filled;
+                filled += width;
+                if filled >= 64 {
+                    words.push(word);
+                    filled -= 64;
+                    word = value.checked_shr(width - filled).unwrap_or(0);
+                }
+            }
+        }
+        if filled > 0 {
+            words.push(word);
+        }
+        Columns {
+            used,
+            rows: u8::try_from(rows.len()).expect("a table has few rows"),
+            widths,
+            words: words.into(),
+        }
+    }
+
+    /// One number. It takes no longer in a large table than in a small one.
+    pub(crate) fn get(&self, row: usize, column: usize) -> u64 {
+        if self.used & 1 << column == 0 {
+            return 0;
+        }
+        let base = self.words[(self.used & ((1 << column) - 1)).count_ones() as usize];
+        let before = self.widths[..column].iter().map(|it| usize::from(*it));
+        let start = self.first_bit() + before.sum::<usize>() * usize::from(self.rows);
+        base.wrapping_add(self.read(start, row, self.widths[column]))
+    }
+
+    pub(crate) fn row(&self, row: usize) -> [u64; N] {
+        let (mut values, mut start) = ([0; N], self.first_bit());
+        for (column, base) in ones(self.used).zip(&self.words) {
+            let width = self.widths[column];
+            values[column] = base.wrapping_add(self.read(start, row, width));
+            start += usize::from(width) * usize::from(self.rows);
+        }
+        values
+    }
+
+    fn first_bit(&self) -> usize {
+        64 * self.used.count_ones() as usize
+    }
+
+    /// The bits of a row in the column that begins at the bit `start`.
+    fn read(&self, start: usize, row: usize, width: u8) -> u64 {
+        if width == 0 {
+            return 0;
+        }
+        let width = usize::from(width);
+        let first = start + row * width;
+        let (word, shift) = (first / 64, first % 64);
+        let mut value = self.words[word] >> shift;
+        if shift + width > 64 {
+            value |= self.words[word + 1] << (64 - shift);
+        }
+        value & u64::MAX >> (64 - width)
+    }
+
+    /// The memory of its allocation.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        allocation_bytes(size_of_val(&*self.words))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn columns_return_every_number_whatever_its_base_and_width(
+            bases in any::<[u64; 4]>(),
+            shifts in prop::array::uniform4(0..=64_u32),
+            random in prop::collection::vec(any::<[u64; 4]>(), 1..=64),
+        ) {
+            let rows = random.iter().map(|row| {
+                let near = |at: usize| row[at].checked_shr(shifts[at]).unwrap_or(0);
+                let far = |at: usize| bases[at].wrapping_add(near(at));
+                [near(0), 0, far(1), near(2).wrapping_neg(), far(3)]
+            });
+            let rows: Vec<[u64; 5]> = rows.collect();
+            let columns = Columns::new(&rows);
+            for (at, row) in rows.iter().enumerate() {
+                prop_assert_eq!(columns.row(at), *row);
+                prop_assert_eq!(std::array::from_fn(|column| columns.get(at, column)), *row);
+            }
+        }
+    }
+
+    #[test]
+    fn a_column_takes_only_the_bits_of_its_range_even_around_zero() {
+        let rows: Vec<[u64; 3]> = (0..64).map(|it: u64| [0, 7, it.wrapping_sub(32)]).collect();
+        assert_eq!(Columns::new(&rows).words.len(), 2 + 6);
+    }
+}
