@@ -22,6 +22,8 @@ use crate::space::memory_levels::{Level, Levels, refused_from};
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
 /// From this level on, the sources of a refused dead-letter queue are refused too.
 const SOURCES_PERCENT: u64 = 90;
+/// Reserves for dead letters count up to this level, at which the largest queue takes no messages, however slowly.
+const RESERVES_END_PERCENT: u64 = SLOWDOWN_END_PERCENT + 1;
 /// So many of the largest queues are named to operators, and so many refused ones to other nodes.
 const NAMED_QUEUES: usize = 5;
 const REPORTED_QUEUES: usize = 256;
@@ -163,8 +165,11 @@ impl Check {
         for replica in self.router.groups.replicas() {
             replica.message_counters.events.limit_to(cache_bytes);
         }
-        for group in groups {
-            let bytes = group.read(State::memory_bytes);
+        let sizes = groups
+            .iter()
+            .map(|it| it.read(|state| (state.memory_bytes(), state.reserved_bytes())));
+        let sizes: Vec<(u64, u64)> = sizes.collect();
+        for (group, bytes) in groups.iter().zip(with_reserves(&sizes, own.capacity_bytes)) {
             let sizes = self.sizes.entry(group.id()).or_default();
             sizes.add(bytes, group.applied_index(), group.status().snapshot_index);
             own.group_bytes.insert(group.id().0, bytes);
@@ -308,6 +313,18 @@ struct Candidate {
     is_led_here: bool,
 }
 
+/// What each group counts with, from its size and its [reserve for dead letters](State::reserved_bytes). Reserves never
+/// fill a node: a redrive policy that is added to a backlog closes that queue, but not the small ones.
+fn with_reserves(sizes: &[(u64, u64)], capacity_bytes: u64) -> impl Iterator<Item = u64> {
+    let used: u64 = sizes.iter().map(|(bytes, _)| bytes).sum();
+    let mut room = (capacity_bytes / 100 * RESERVES_END_PERCENT).saturating_sub(used);
+    sizes.iter().map(move |(bytes, reserve)| {
+        let counted = room.min(*reserve);
+        room -= counted;
+        bytes + counted
+    })
+}
+
 fn check_pause(reports: &MemoryReports, levels: &Levels) -> Duration {
     let margins = reports.iter().map(|(node, report)| {
         report.capacity_bytes / 100 * WARNING_PERCENT.saturating_sub(levels.of(*node).now)
@@ -345,6 +362,15 @@ impl Sizes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reserves_for_dead_letters_count_but_never_fill_a_node() {
+        let counted = |sizes: [(u64, u64); 2]| with_reserves(&sizes, 1000).collect::<Vec<_>>();
+        assert_eq!(counted([(10, 0), (480, 320)]), [10, 800]);
+        assert_eq!(counted([(10, 0), (800, 530)]), [10, 950]);
+        assert_eq!(counted([(400, 260), (400, 260)]), [560, 400]);
+        assert_eq!(counted([(10, 0), (1200, 800)]), [10, 1200]);
+    }
 
     #[test]
     fn peak_counts_until_a_snapshot_has_the_smaller_state() {
