@@ -32,6 +32,7 @@ use crate::state_machine::consistency_check::ConsistencyCheck;
 use crate::storage::compaction::Compactor;
 use crate::storage::entry;
 use crate::storage::log_store::LogStore;
+use crate::storage::log_store::replay::is_marker;
 use crate::types::{LogEntry, LogId, NodeId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// After applying entries for so long, other tasks get their turn. Those that answer heartbeats may share the thread.
@@ -115,6 +116,18 @@ impl StateMachine {
         raises.collect()
     }
 
+    /// Applies the log up to and including this entry, in steps. No client waits for these entries.
+    async fn apply_from_log(&mut self, through: u64) -> io::Result<()> {
+        let mut next = applied_index(&self.applied).map_or(0, |last| last + 1);
+        while next <= through {
+            for entry in self.log.step(next..through + 1).await? {
+                self.apply_and_notify(entry, None).await?;
+                next += 1;
+            }
+        }
+        Ok(())
+    }
+
     /// Applies one entry, and passes on its replies and events.
     async fn apply_and_notify(
         &mut self,
@@ -195,23 +208,18 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok((applied.last_applied, applied.membership.clone()))
     }
 
-    async fn apply<Strm>(&mut self, mut markers: Strm) -> Result<(), io::Error>
+    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut next = applied_index(&self.applied).map_or(0, |last| last + 1);
         let mut last = None;
-        // These are only markers: see `log_store/replay.rs`.
-        while let Some((marker, mut responder)) = markers.try_next().await? {
-            let through = marker.log_id.index;
-            while next <= through {
-                for entry in self.log.step(next..through + 1).await? {
-                    let responder = responder.take_if(|_| next == through);
-                    self.apply_and_notify(entry, responder).await?;
-                    next += 1;
-                }
+        while let Some((entry, responder)) = entries.try_next().await? {
+            last = Some(entry.log_id.index);
+            if is_marker(&entry) {
+                self.apply_from_log(entry.log_id.index).await?;
+            } else {
+                self.apply_and_notify(entry, responder).await?;
             }
-            last = Some(through);
         }
         if let Some(last) = last {
             self.watchers.recorder.record(EventKind::Applied(last));

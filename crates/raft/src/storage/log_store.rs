@@ -5,7 +5,7 @@
 //! durable.
 
 mod in_memory;
-mod replay;
+pub(crate) mod replay;
 
 use std::fmt::Debug;
 use std::io;
@@ -282,13 +282,13 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    /// openraft collects all of this stream, so it has only markers of the entries to apply: see [`replay`].
+    /// openraft collects all of this stream, so it has markers in place of most entries to apply: see [`replay`].
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> impl Stream<Item = io::Result<LogEntry>> + OptionalSend {
         let (from, until) = bounds(&range);
-        self.markers(from..until)
+        self.abridged(from..until)
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(

@@ -2,35 +2,47 @@
 //!
 //! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the whole
 //! log behind the snapshot, and even entries without payloads could take more memory than the state. So it gets only
-//! *markers*: the entries for which it may hold a responder, and the last one. The state machine reads the log up to each
-//! marker itself. The entries are still there: a committed entry is removed only once a snapshot includes it.
+//! the entries for which it may hold a responder, and the last one. A *marker* stands for each run of entries between
+//! them, which the state machine reads from the log itself. They are still there: a committed entry is removed only once
+//! a snapshot includes it.
 
 use std::io;
 use std::ops::Range;
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use openraft::EntryPayload;
 use zonemq_bug_injection::{Limit, limit};
 
 use super::LogStore;
-use crate::types::LogEntry;
+use crate::types::{LogEntry, Payload};
 
 /// All groups of a node may hold a step at the same time.
 const STEP_BYTES: usize = 512 << 10;
 
+/// Whether this stands for itself and all earlier entries that are not applied yet. An encoded batch is never empty.
+pub(crate) fn is_marker(entry: &LogEntry) -> bool {
+    matches!(&entry.payload, EntryPayload::Normal(payload) if payload.0.is_empty())
+}
+
 impl LogStore {
-    /// The markers of these committed entries. Each range must follow the one before.
-    pub(super) fn markers(&self, entries: Range<u64>) -> impl Stream<Item = io::Result<LogEntry>> {
-        let mut indexes = self.locked().take_proposed(&entries);
+    /// These committed entries, with markers in place of most. Each range must follow the one before.
+    pub(super) fn abridged(&self, entries: Range<u64>) -> impl Stream<Item = io::Result<LogEntry>> {
+        let mut whole = self.locked().take_proposed(&entries);
+        let mut next = entries.start;
         let last = entries.last();
-        indexes.extend(last.filter(|last| indexes.last() != Some(last)));
-        stream::iter(indexes).then(move |index| async move {
-            let mut marker = self.step(index..index + 1).await?.swap_remove(0);
-            // The reply to a proposal names its members, but not its batch.
-            if let EntryPayload::Normal(_) = marker.payload {
-                marker.payload = EntryPayload::Blank;
+        whole.extend(last.filter(|last| whole.last() != Some(last)));
+        let items = whole.into_iter().flat_map(move |index| {
+            let marker =
+                (std::mem::replace(&mut next, index + 1) < index).then(|| (index - 1, true));
+            marker.into_iter().chain([(index, false)])
+        });
+        stream::iter(items).then(move |(index, is_marker)| async move {
+            let mut entry = self.step(index..index + 1).await?.swap_remove(0);
+            if is_marker {
+                entry.payload = EntryPayload::Normal(Payload(Bytes::new()));
             }
-            Ok(marker)
+            Ok(entry)
         })
     }
 
@@ -111,17 +123,20 @@ mod tests {
 
         let step = store.log.step(0..2002).await.unwrap();
         assert!(step.iter().map(payload_bytes).sum::<usize>() <= STEP_BYTES);
-        let markers = collected(&mut store.log, 0..2002).await;
-        assert_eq!(markers.iter().map(payload_bytes).collect::<Vec<_>>(), [0]);
+        let entries = collected(&mut store.log, 0..2002).await;
+        assert_eq!(
+            entries.iter().map(is_marker).collect::<Vec<_>>(),
+            [true, false]
+        );
 
-        let markers = stream::iter(markers.into_iter().map(|it| Ok((it, None))));
-        store.machine.apply(markers).await.unwrap();
+        let entries = stream::iter(entries.into_iter().map(|it| Ok((it, None))));
+        store.machine.apply(entries).await.unwrap();
         assert_eq!(applied::applied_index(&store.applied), Some(2001));
         assert_eq!(applied::read(&store.applied, State::messages), 2000);
     }
 
     #[tokio::test]
-    async fn every_own_proposal_that_is_still_in_the_log_has_a_marker_for_its_reply() {
+    async fn every_own_proposal_that_is_still_in_the_log_is_handed_over_for_its_reply() {
         let node = TestNode::start().await;
         let mut log = node.store().await.log;
         append(&mut log, 1, 1, 0..1).await;
@@ -138,8 +153,9 @@ mod tests {
             (11..16, vec![11, 15]),
             (16..22, vec![20, 21]),
         ] {
-            let markers = collected(&mut log, entries).await;
-            let indexes: Vec<u64> = markers.iter().map(|it| it.log_id.index).collect();
+            let entries = collected(&mut log, entries).await;
+            let whole = entries.iter().filter(|it| !is_marker(it));
+            let indexes: Vec<u64> = whole.map(|it| it.log_id.index).collect();
             assert_eq!(indexes, expected);
         }
     }
