@@ -259,7 +259,7 @@ pub(crate) fn node_config(
         peers: SocketAddr::new(host.ip, FIRST_PEER_PORT),
         link_keys: vec![LinkKey::None],
         tls: ClientTls::Off,
-        plain_http: PlainHttp::Taken,
+        plain_http: PlainHttp::FromAnywhere,
         authentication: match credentials {
             Some(_) => Authentication::On,
             None => Authentication::Off,

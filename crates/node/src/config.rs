@@ -63,7 +63,7 @@ impl NodeConfig {
     /// else those of this node.
     pub(crate) fn links(&self, called: Option<String>) -> Links {
         let scheme = match self.plain_http {
-            PlainHttp::Taken => "http",
+            PlainHttp::FromAnywhere => "http",
             PlainHttp::FromHere => "https",
         };
         let own = || Some(format!("{scheme}://{}", self.own()?.api));
@@ -152,7 +152,7 @@ impl ClientTls {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainHttp {
     /// All callers.
-    Taken,
+    FromAnywhere,
     /// Callers on this machine: all others must use TLS.
     FromHere,
 }

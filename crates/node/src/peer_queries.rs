@@ -61,7 +61,7 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
     if let GroupQuery::Relayed(query) = query {
         return json(&GroupQuery::relay(router, *groups.first()?, query).await?);
     }
-    let replica = |group| router.groups.get(GroupId(group))?.replica();
+    let replica = |group| router.groups.get(GroupId(group))?.local_service();
     let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
     let one = all.first()?.clone();
     match query {

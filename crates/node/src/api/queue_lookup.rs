@@ -53,7 +53,7 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
         return false;
     };
     let is_unknown = |queue| {
-        let replica = node.groups.route_to_queue(queue).replica();
+        let replica = node.groups.route_to_queue(queue).local_service();
         let has_it = |state: &State| state.visibility_timeout(queue).is_some();
         !replica.is_some_and(|it| it.group.read(has_it))
     };

@@ -79,7 +79,7 @@ fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String
     let leader =
         leader.ok_or("it has no leader with a majority: `zonemq status` shows what to do")?;
     if leader == node.config.id {
-        let replica = route.replica().ok_or("it is moving")?;
+        let replica = route.local_service().ok_or("it is moving")?;
         return Ok(BackupSource::here(&replica.group));
     }
     let build = |state: &State| state.cluster().nodes.get(&leader).map(|it| it.build.knows);

@@ -102,7 +102,7 @@ impl GroupQuery {
         route: &Route,
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
-        match route.replica() {
+        match route.local_service() {
             Some(replica) => Ok(here(replica).await),
             None => {
                 self.ask_node(router, self.holder(router, route), &[route])
@@ -143,7 +143,7 @@ impl GroupQuery {
     ) -> Option<T> {
         let others = router.groups.queue_groups().iter();
         let mut others: Vec<&Route> = others.filter(|it| !homes.contains(&it.id.0)).collect();
-        others.sort_by_cached_key(|it| (!router.groups.serves(it), it.replica().is_none()));
+        others.sort_by_cached_key(|it| (!router.groups.serves(it), it.local_service().is_none()));
         for route in others.into_iter().take(MAX_STAND_INS) {
             if let Ok(Some(answer)) = self.ask(router, route, &here).await {
                 return Some(answer);
@@ -174,7 +174,8 @@ impl GroupQuery {
                     Ok(answer) => return Ok(answer),
                     Err(unanswered) => unanswered,
                 };
-                let replicas: Option<Replicas> = routes.into_iter().map(Route::replica).collect();
+                let replicas: Option<Replicas> =
+                    routes.into_iter().map(Route::local_service).collect();
                 Ok(here(replicas.ok_or(unanswered)?).await)
             });
         }
@@ -185,7 +186,7 @@ impl GroupQuery {
     fn holder(&self, router: &Router, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
-        let here = route.replica().map(|_| router.me);
+        let here = route.local_service().map(|_| router.me);
         let any_voter = || {
             let (report, running) = (route.last_report()?, router.reports.disks());
             report

@@ -42,7 +42,7 @@ pub(crate) async fn queue_named(
         GroupQuery::QueuesNamed(name.to_owned()),
     );
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
-    let exists = match route.replica() {
+    let exists = match route.local_service() {
         Some(replica) => {
             (replica.group.read(has_it) && !preferred.is_outbox())
                 || lacks_partition(&router.groups, &replica, &preferred)
@@ -84,7 +84,7 @@ pub(crate) async fn queue_named(
     found.retain(|key| is_or_any(&account, &key.account) && is_or_any(&region, &key.region));
     match found.len() {
         0 if route
-            .replica()
+            .local_service()
             .is_some_and(|it| !it.group.status().knows_committed) =>
         {
             let why = format!(

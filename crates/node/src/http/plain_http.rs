@@ -25,7 +25,7 @@ pub(crate) struct TlsRequired;
 impl PlainHttp {
     /// Rejects requests that others on the network could read.
     pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
-        let is_fine = self == PlainHttp::Taken
+        let is_fine = self == PlainHttp::FromAnywhere
             || caller.to_canonical().is_loopback()
             || request.get() == Some(&Transport::Tls);
         is_fine.then_some(()).ok_or(TlsRequired)
@@ -48,7 +48,7 @@ mod tests {
             (elsewhere, &tls, Ok(())),
         ] {
             assert_eq!(PlainHttp::FromHere.check(from.into(), request), strict);
-            assert_eq!(PlainHttp::Taken.check(from.into(), request), Ok(()));
+            assert_eq!(PlainHttp::FromAnywhere.check(from.into(), request), Ok(()));
         }
     }
 }

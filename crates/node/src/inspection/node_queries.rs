@@ -62,7 +62,7 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
             serde_json::to_string(&node.groups.periods_of(queue, *seconds)).ok()
         }
         Inspection::OfferHistory(group, offer) => {
-            let replica = node.groups.get(GroupId(*group))?.replica()?;
+            let replica = node.groups.get(GroupId(*group))?.local_service()?;
             serde_json::to_string(&replica.queue_history.exchange(Some(offer.clone()))).ok()
         }
         Inspection::LastReadings(groups) => {

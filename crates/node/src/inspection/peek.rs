@@ -99,7 +99,10 @@ async fn peek_all(
             peek_in(node, replica, queue, &rest)
         });
         let is_current = || {
-            node.groups.serves(route) && route.replica().is_none_or(|it| it.has_applied_its_log())
+            node.groups.serves(route)
+                && route
+                    .local_service()
+                    .is_none_or(|it| it.has_applied_its_log())
         };
         let mut part = match part.await {
             Ok(Some(part)) => part,

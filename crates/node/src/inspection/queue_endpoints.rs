@@ -144,7 +144,7 @@ pub(super) async fn history(
     let route = node.groups.route_to_queue(&queue);
     // Without a replica, this node has recorded nothing of the queue.
     let service = route
-        .replica()
+        .local_service()
         .unwrap_or_else(|| node.groups.of_cluster().clone());
     let own = &service.queue_history;
     let intervals = number_in(&uri, "intervals", INTERVALS)?.clamp(1, MAX_INTERVALS);

@@ -104,7 +104,7 @@ fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<R
     let readings = read_all_queues(&node.groups.with_queues()).into_iter();
     let of_clients = readings.filter(|reading| !reading.key.is_outbox());
     let ranked = of_clients.filter_map(|reading| {
-        let replica = node.groups.route_to_queue(&reading.key).replica()?;
+        let replica = node.groups.route_to_queue(&reading.key).local_service()?;
         Some(ranked(&replica, reading, elsewhere))
     });
     let mut all: Vec<Ranked> = ranked.collect();
@@ -209,7 +209,7 @@ pub(super) fn curves_here(
 ) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
     let each =
-        routes.filter_map(|route| Some(route.replica()?.queue_history.curves(queue, window)));
+        routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
     each.reduce(|mut all, other| {
         all.add(&other);
         all

@@ -178,7 +178,7 @@ impl QueueReport {
         node: &InspectionContext,
         queue: &QueueKey,
     ) -> Option<QueueReport> {
-        let replica = node.groups.route_to_queue(queue).replica()?;
+        let replica = node.groups.route_to_queue(queue).local_service()?;
         QueueReport::detailed_in(node, &replica, queue).await
     }
 

@@ -75,7 +75,7 @@ pub(super) async fn log_of_group(
     group: u32,
     entries: u64,
 ) -> Option<Log> {
-    let replica = node.groups.get(GroupId(group))?.replica()?;
+    let replica = node.groups.get(GroupId(group))?.local_service()?;
     Some(log_of(node, &replica.group, entries.min(MAX_RECENT_ENTRIES)).await)
 }
 

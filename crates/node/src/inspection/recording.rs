@@ -33,7 +33,11 @@ pub(crate) async fn recorded_here(
     group: u32,
     millis: u64,
 ) -> OwnRecording {
-    let entries = match node.groups.get(GroupId(group)).and_then(Route::replica) {
+    let entries = match node
+        .groups
+        .get(GroupId(group))
+        .and_then(Route::local_service)
+    {
         Some(replica) => replica
             .group
             .last_entries(MAX_RECENT_ENTRIES)

@@ -208,7 +208,7 @@ impl Forwarder {
                 to,
                 world: &self.world,
                 origin_check,
-                plain_http: PlainHttp::Taken,
+                plain_http: PlainHttp::FromAnywhere,
             };
             return Box::pin(
                 forwarding.forward(caller.ip().to_canonical(), request.map(Body::new)),

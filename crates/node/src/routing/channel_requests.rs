@@ -26,7 +26,7 @@ impl Router {
         else {
             return Ok(reply);
         };
-        let sender = self.groups.route(delivery.from).replica();
+        let sender = self.groups.route(delivery.from).local_service();
         for queue in delivery.destinations().collect::<BTreeSet<_>>() {
             let home = self.groups.route_to_queue(queue);
             // A home that takes itself for set back answers no question about the queue. If it has in fact deleted

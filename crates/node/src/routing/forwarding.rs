@@ -51,7 +51,9 @@ pub(super) async fn to_leader(
         // There is no leader to try. The caller waits for a change.
         (None, None) => return std::future::pending().await,
         (None, Some(node)) if node == groups.cluster().me() => {
-            let replica = route.replica().ok_or("this node has no replica any more")?;
+            let replica = route
+                .local_service()
+                .ok_or("this node has no replica any more")?;
             return replica
                 .serve(request)
                 .await
@@ -161,7 +163,7 @@ pub(crate) async fn serve(
 }
 
 async fn answer(groups: &Groups, group: GroupId, encoded: Bytes) -> Result<LeaderReply, String> {
-    let leader = groups.get(group).and_then(Route::replica);
+    let leader = groups.get(group).and_then(Route::local_service);
     let leader = leader.ok_or_else(|| format!("the node has no replica of group {}", group.0))?;
     let request = codec::decode(&encoded).map_err(|error| {
         format!("the leader runs another release, and cannot decode the request: {error}")

@@ -177,7 +177,7 @@ impl Groups {
         let replicas = self
             .routes_to_partitions(queue)
             .into_iter()
-            .filter_map(Route::replica);
+            .filter_map(Route::local_service);
         let periods = replicas.map(|it| {
             let created_at = it.group.read(|state| state.created_at(queue));
             it.queue_history
@@ -220,13 +220,15 @@ impl Groups {
 
     /// The replicas on this node that hold queues and topics.
     pub(crate) fn with_queues(&self) -> Vec<Arc<LeaderService>> {
-        self.routes_to_queues().filter_map(Route::replica).collect()
+        self.routes_to_queues()
+            .filter_map(Route::local_service)
+            .collect()
     }
 
     /// All replicas on this node, that of the cluster's own group first.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = Arc<LeaderService>> {
         let held = &self.routes[..=self.last_held.load(Relaxed)];
-        held.iter().filter_map(Route::replica)
+        held.iter().filter_map(Route::local_service)
     }
 
     /// The receivers that wait on this node: at its leaders, and for spread queues.

@@ -51,7 +51,7 @@ impl Router {
         let estimate = |route: &Route| {
             let report = route.current_report()?;
             // A report is up to a second old. A replica here tells whether consumers have kept up since.
-            let waiting = route.replica().map_or(u64::MAX, |it| {
+            let waiting = route.local_service().map_or(u64::MAX, |it| {
                 it.group.read(|state| state.visible_messages(queue))
             });
             let messages = report.messages + route.sent_since_report.load(Relaxed).min(waiting);

@@ -67,7 +67,7 @@ impl Groups {
                 let detour = route.current_detour()?;
                 (detour.via, detour.links, detour.since)
             };
-            let lags = match route.replica() {
+            let lags = match route.local_service() {
                 Some(own) if next == me => own.lags(),
                 _ => ways.of(next, group).is_some_and(|it| it.lags),
             };

@@ -42,7 +42,7 @@ pub(super) async fn carry_out(groups: Arc<Groups>, order: &[u8]) -> Result<(), S
     let route = groups.get(GroupId(group)).ok_or("there is no such group")?;
     let started = async {
         loop {
-            match route.replica() {
+            match route.local_service() {
                 Some(replica) => return replica,
                 None if how.is_empty => route.start_empty.notify_waiters(),
                 None => {}

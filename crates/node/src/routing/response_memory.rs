@@ -31,7 +31,7 @@ impl Router {
             if self.groups.is_sharded() && self.groups.of_cluster().spread_of(queue).is_some() {
                 self.groups.replicas().map(|it| bytes_in(&it.group)).max()?
             } else {
-                bytes_in(&self.groups.route_to_queue(queue).replica()?.group)
+                bytes_in(&self.groups.route_to_queue(queue).local_service()?.group)
             };
         // A node that is short of memory may get no entries, and know messages that are long gone.
         let memory = &self.groups.of_cluster().memory;

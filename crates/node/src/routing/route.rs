@@ -116,7 +116,8 @@ impl Route {
         self.known_since.elapsed() < REPORT_TTL
     }
 
-    pub(crate) fn replica(&self) -> Option<Arc<LeaderService>> {
+    /// The service of the replica on this node, whether it leads or not. `None` if this node has no replica.
+    pub(crate) fn local_service(&self) -> Option<Arc<LeaderService>> {
         self.replica.read().clone()
     }
 

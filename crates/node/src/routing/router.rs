@@ -163,7 +163,7 @@ impl Router {
     /// The wait time of a receive, as far as this node knows.
     fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Option<Seconds> {
         requested.or_else(|| {
-            let replica = self.groups.route_to_queue(queue).replica()?;
+            let replica = self.groups.route_to_queue(queue).local_service()?;
             replica.group.read(|state| state.receive_wait_time(queue))
         })
     }
@@ -424,7 +424,7 @@ fn should_wait_first(route: &Route, command: &Command, requester: Option<&Reques
     else {
         return false;
     };
-    route.replica().is_some_and(|replica| {
+    route.local_service().is_some_and(|replica| {
         matches!(
             replica.readiness(queue),
             Readiness::Empty | Readiness::At(_)

@@ -66,7 +66,7 @@ impl Signer {
 
     /// A node without a replica of the topic asks its leader, and keeps the answer for a moment.
     async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
-        if let Some(replica) = self.node.groups.route_to_topic(topic).replica() {
+        if let Some(replica) = self.node.groups.route_to_topic(topic).local_service() {
             return replica.group.read(|state| {
                 SignatureVersion::of(state.topics().get(topic).and_then(Topic::signature_version))
             });

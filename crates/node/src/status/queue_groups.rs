@@ -31,7 +31,7 @@ pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
         };
         QueueGroupStatus {
             report,
-            applied_index: route.replica().map(|it| it.group.applied_index()),
+            applied_index: route.local_service().map(|it| it.group.applied_index()),
         }
     };
     node.groups.queue_groups().iter().map(status).collect()
@@ -66,7 +66,7 @@ pub(crate) fn health_problem(node: &StatusContext) -> Option<&'static str> {
     let is_behind = |route: &Route| {
         let report = route.current_report().filter(|it| it.members.is_voter(me));
         report.is_some_and(|report| {
-            route.replica().is_none_or(|replica| {
+            route.local_service().is_none_or(|replica| {
                 let own = replica.group.status();
                 own.copy != CopyState::Complete
                     || !own.knows_committed
@@ -95,7 +95,7 @@ pub(crate) fn lacks_data(node: &StatusContext) -> bool {
     groups.any(|route| {
         let is_whole = || {
             route
-                .replica()
+                .local_service()
                 .is_some_and(|it| it.group.status().copy == CopyState::Complete)
         };
         wanted_voters(&members, route.id).contains(&node.config.id) && !is_whole()

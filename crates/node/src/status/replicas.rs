@@ -41,7 +41,7 @@ impl QueueNames {
 /// The replicas that run, and those that are being opened or were given up.
 pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> {
     let describe = |route: &Route| {
-        if let Some(service) = route.replica() {
+        if let Some(service) = route.local_service() {
             return Some(running(node.config.id, &service, names));
         }
         let (copy, index) = match *route.absence.borrow() {

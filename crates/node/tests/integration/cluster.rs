@@ -257,7 +257,7 @@ fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> NodeConfig {
         clock_command: ClockCommand::FromHere,
         link_keys: vec![LinkKey::None],
         tls: ClientTls::Off,
-        plain_http: PlainHttp::Taken,
+        plain_http: PlainHttp::FromAnywhere,
         topic_signatures: TopicSignatures::Off,
         cooldown: Cooldown::Off,
         recorder: Recorder::default(),

@@ -279,7 +279,7 @@ fn config(
         plain_http: if args.require_tls {
             PlainHttp::FromHere
         } else {
-            PlainHttp::Taken
+            PlainHttp::FromAnywhere
         },
         setup: Setup {
             gives_hints: args.service.hints == Some(Switch::On),

@@ -233,8 +233,9 @@ async fn change(
         )
     } else {
         let watch = Watch::begin(&target, before.group)?;
-        let acting = act(&target, &before, &plan, lasts, Workarounds::ALL);
-        let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, acting);
+        let injection = act(&target, &before, &plan, lasts, Workarounds::ALL);
+        let watched =
+            watch.watch_during(&before, &after, &prediction.leadership, duration, injection);
         let (done, observation) = watched.await?;
         (done, Some(observation))
     };

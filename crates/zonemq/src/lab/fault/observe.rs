@@ -106,7 +106,7 @@ impl Watch {
         Leader { leader, term }
     }
 
-    /// Runs `acting`, which injects the fault, and watches until its effect is clear. `lasts` is the time after which
+    /// Runs `injection`, which injects the fault, and watches until its effect is clear. `lasts` is the time after which
     /// the fault ends by itself.
     pub(super) async fn watch_during<T>(
         self,
@@ -114,75 +114,79 @@ impl Watch {
         after: &ClusterView,
         expected: &Leadership,
         lasts: Option<Duration>,
-        acting: impl Future<Output = Result<T, crate::failure::Failure>>,
+        injection: impl Future<Output = Result<T, crate::failure::Failure>>,
     ) -> Result<(T, Observation), crate::failure::Failure> {
-        let mut acting = std::pin::pin!(acting);
+        let mut injection = std::pin::pin!(injection);
         let mut done = None;
-        let mut acted = None;
+        let mut injected_at = None;
         let mut leaderless = Duration::ZERO;
         let first = Leader {
             leader: before.topology.leader,
             term: before.term,
         };
-        let mut now = first;
+        let mut current = first;
         let mut since = self.began;
         let mut last_poll = self.began;
         loop {
             tokio::select! {
-                result = &mut acting, if acted.is_none() => {
+                result = &mut injection, if injected_at.is_none() => {
                     done = Some(result?);
-                    acted = Some(Instant::now());
+                    injected_at = Some(Instant::now());
                     continue;
                 }
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
-            let is_over = acted
-                .is_some_and(|acted: Instant| lasts.is_some_and(|lasts| acted.elapsed() > lasts));
+            let is_over = injected_at.is_some_and(|injected_at: Instant| {
+                lasts.is_some_and(|lasts| injected_at.elapsed() > lasts)
+            });
             let led = self.current_leader((!is_over).then_some(after));
             let polled = Instant::now();
-            if now.leader.is_none() {
+            if current.leader.is_none() {
                 leaderless += polled - last_poll;
             }
             last_poll = polled;
-            if led != now {
-                now = led;
+            if led != current {
+                current = led;
                 since = polled;
             }
-            let Some(acted) = acted else { continue };
-            let steady = polled - since.max(acted);
+            let Some(injected_at) = injected_at else {
+                continue;
+            };
+            let steady = polled - since.max(injected_at);
             // A leader notices its full disk after a moment, and hands leadership over.
-            let is_to_go = |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
-            let is_clear = match now.leader {
-                Some(leader) => steady > SETTLED && (is_over || !is_to_go(leader)),
+            let must_step_down = |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
+            let is_clear = match current.leader {
+                Some(leader) => steady > SETTLED && (is_over || !must_step_down(leader)),
                 None => steady > NO_LEADER_TIMEOUT && *expected == Leadership::Nobody,
             };
-            if is_clear || polled - acted > MAX_DURATION {
+            if is_clear || polled - injected_at > MAX_DURATION {
                 break;
             }
         }
         let is_brief = lasts.is_some_and(|lasts| self.began.elapsed() > lasts);
         let ended_early =
-            is_brief && now == first && matches!(expected, Leadership::Changes { .. });
+            is_brief && current == first && matches!(expected, Leadership::Changes { .. });
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let observation = Observation {
             before: first,
-            after: now,
+            after: current,
             leaderless_millis: millis(leaderless),
             watched_millis: millis(self.began.elapsed()),
             ended_early,
             as_expected: ended_early
                 || match expected {
-                    Leadership::Stays { leader } => now.leader == Some(*leader),
+                    Leadership::Stays { leader } => current.leader == Some(*leader),
                     Leadership::MayChange { candidates } | Leadership::Changes { candidates } => {
-                        now.leader
+                        current
+                            .leader
                             .is_some_and(|leader| candidates.contains(&leader))
                     }
-                    Leadership::Nobody => now.leader.is_none(),
+                    Leadership::Nobody => current.leader.is_none(),
                 },
         };
         match done {
             Some(done) => Ok((done, observation)),
-            // The loop ends only after `acting` is done.
+            // The loop ends only after `injection` is done.
             None => Err(anyhow::anyhow!("the watch ended too early").into()),
         }
     }
