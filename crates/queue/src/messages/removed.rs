@@ -71,10 +71,10 @@ impl Messages {
         message.keep_encoded();
         Some(Removed {
             key,
-            notification,
             message,
             retention_start,
             history,
+            notification,
         })
     }
 

@@ -110,7 +110,7 @@ fn a_notification_takes_at_most_60_bytes_and_counts_with_165_until_all_nodes_pac
     for (rules, bytes) in [(RulesVersion::NEWEST, 45..61), (UNPACKED, 160..170)] {
         let mut logged = subscribed_under(rules, "t", &["q"]);
         fill(&mut logged, |logged, _, it| {
-            publish(logged, "t", it, Part::Message)
+            publish(logged, "t", it, Part::Message);
         });
         assert_each_takes(logged, bytes);
     }
