@@ -11,7 +11,7 @@ LAYERS = {
     "Raft": r"openraft|zonemq_raft::(?!codec|storage::entry)",
     "encryption": r"zonemq_node::encryption|propose_encrypted",
     "SQS": r"zonemq_(sqs|sns)|zonemq_node::api::service_call",
-    "routing": r"zonemq_node::(routing|leader)",
+    "routing": r"zonemq_node::(routing|leader|statistics|queue_readings)",
     "HTTP": r"hyper|zonemq_node::(http|endpoints|startup|api|access|policies|metrics)",
 }
 """The first pattern that matches the name of a function is its layer."""

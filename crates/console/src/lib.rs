@@ -6,8 +6,8 @@
 //!
 //! 1. The node checks the operator's signature or the console's cookie. `node/src/inspection/` then serves its state under
 //!    `/admin`, from the applied state and the log.
-//! 2. Every node records for an hour how queues change (`node/src/leader/queue_history.rs`), and a leader also what happens
-//!    to each message (`message_events.rs`). A history is merged from all nodes.
+//! 2. Every node records for an hour how queues change (`node/src/statistics/queue_history.rs`), and a leader also what
+//!    happens to each message (`message_events.rs`). A history is merged from all nodes.
 //! 3. While `/console/events` has viewers, one task queries every node over the connections between nodes. If a connection
 //!    is cut, a node on the same machine is queried at its API address.
 //! 4. All viewers get the changes as one view (`aggregation.rs`, `event_stream.rs`), with as much detail as they show

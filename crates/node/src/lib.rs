@@ -47,6 +47,7 @@ mod access;
 mod sns_signatures;
 
 mod member_list;
+mod queue_readings;
 mod secrets;
 
 // The way of a command to its group.
@@ -57,6 +58,7 @@ mod leader;
 mod encryption;
 mod policies;
 mod space;
+mod statistics;
 
 // Parts that know nothing of groups.
 mod data_folder;

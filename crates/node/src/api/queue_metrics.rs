@@ -14,7 +14,7 @@ use zonemq_queue::ids::QueueKey;
 use super::context::ApiContext;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
-use crate::leader::queue_samples::{ReplicaPeriods, combine};
+use crate::statistics::queue_samples::{ReplicaPeriods, combine};
 
 /// Each check of a permission is a command in the log. Concurrent ones share an entry.
 const CONCURRENT_CHECKS: usize = 64;

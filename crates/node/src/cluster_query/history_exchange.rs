@@ -1,4 +1,4 @@
-//! The replicas of a group exchange [their records of its queues](crate::leader::queue_history::copies), outside of the log:
+//! The replicas of a group exchange [their records of its queues](crate::statistics::queue_history::copies), outside of the log:
 //! when one starts, after each record of a leader, and when a node stops.
 
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use zonemq_raft::Peers;
 
 use super::inspection::Inspection;
 use super::peer::query_link;
-use crate::leader::queue_history::copies::Offer;
 use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
+use crate::statistics::queue_history::copies::Offer;
 
 /// The rest follows after the next record.
 const MAX_OFFERS: usize = 64;

@@ -5,8 +5,8 @@ use zonemq_queue::ids::QueueKey;
 
 use super::queue_query::QueueQuery;
 use crate::http::url_query::with_query;
-use crate::leader::queue_history::Window;
-use crate::leader::queue_history::copies::Offer;
+use crate::statistics::queue_history::Window;
+use crate::statistics::queue_history::copies::Offer;
 
 /// Query parameter that asks for the answer of this node only.
 pub(crate) const NODE_PARAMETER: &str = "of";

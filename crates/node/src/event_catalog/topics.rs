@@ -24,7 +24,7 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
-use crate::leader::topic_counts::{CopyCounts, TopicTraffic};
+use crate::statistics::topic_counts::{CopyCounts, TopicTraffic};
 
 /// More than a person looks through.
 const MAX_TOPICS: usize = 500;

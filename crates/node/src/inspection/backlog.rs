@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use zonemq_admin::diagnosis::partitions_unavailable;
 
-use crate::leader::queue_history::Rates;
+use crate::statistics::queue_history::Rates;
 
 /// A queue needs attention once its oldest message has waited for so long.
 const THRESHOLD_MILLIS: u64 = 30_000;

@@ -5,7 +5,7 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
-use crate::leader::message_events::{EventKind, MessageEvent, MessageHistory};
+use crate::statistics::message_events::{EventKind, MessageEvent, MessageHistory};
 
 fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
     TimelineEvent {

@@ -18,8 +18,8 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
-use crate::leader::message_counts::Counts;
 use crate::leader::service::LeaderService;
+use crate::statistics::message_counts::Counts;
 use crate::status::node_status::status_with_replicas;
 use crate::status::replicas::QueueNames;
 

@@ -20,9 +20,9 @@ use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
-use crate::leader::queue_history::{Curves, Window};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
+use crate::statistics::queue_history::{Curves, Window};
 
 const INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;

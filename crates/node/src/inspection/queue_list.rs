@@ -16,9 +16,9 @@ use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
 use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::queue_query::{QueueQuery, Show};
-use crate::leader::queue_history::{Curves, QueueReading, Window};
-use crate::leader::queue_readings::{read_all_queues, read_queue};
 use crate::leader::service::LeaderService;
+use crate::queue_readings::{read_all_queues, read_queue};
+use crate::statistics::queue_history::{Curves, QueueReading, Window};
 
 /// All queues are read at most this often, however many consoles there are.
 const READ_PAUSE: Duration = Duration::from_secs(1);

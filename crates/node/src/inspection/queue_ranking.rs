@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
 use crate::cluster_query::queue_query::Show;
-use crate::leader::queue_history::QueueReading;
+use crate::statistics::queue_history::QueueReading;
 
 /// What was last found out about all queues.
 #[derive(Debug, Default)]

@@ -12,9 +12,9 @@ use super::dead_letter_sources;
 use super::dead_letter_sources::MAX_SOURCES;
 use super::queue_ranking::SourcesByQueue;
 use crate::cluster_query::left_out::lacks_partition;
-use crate::leader::queue_history::{QueueReading, Rates};
-use crate::leader::queue_readings::read_queue;
 use crate::leader::service::LeaderService;
+use crate::queue_readings::read_queue;
+use crate::statistics::queue_history::{QueueReading, Rates};
 
 /// Messages among which locked groups are searched.
 const MAX_LOCKED: usize = 1_000;

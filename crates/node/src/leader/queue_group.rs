@@ -14,10 +14,10 @@ use zonemq_raft::{Group, ProposeError};
 
 use super::arrivals::Arrivals;
 use super::long_polling::Waiters;
-use super::message_counts::MessageCounters;
-use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::service::LeaderService;
+use crate::statistics::message_counts::MessageCounters;
+use crate::statistics::queue_history::QueueHistory;
 
 impl LeaderService {
     /// The service of a queue group, which shares the parts of the node with this one of the cluster's own group.

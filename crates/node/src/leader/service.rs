@@ -20,14 +20,10 @@ use zonemq_raft::{CopyState, EntryEvents, Group, Leadership, ProposeError};
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
-use super::message_counts::{CountedRequest, MessageCounters};
-use super::partition_readings::PartitionReadings;
 use super::protocol::{LeaderReply, LeaderRequest};
-use super::queue_history::QueueHistory;
 use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
-use super::topic_counts::TopicCounts;
 use crate::admission::Admission;
 use crate::body_memory::BodyMemory;
 use crate::encryption::message_bodies::Encryption;
@@ -37,6 +33,10 @@ use crate::policies::new_policy::NewPolicy;
 use crate::space::disk::DiskMonitor;
 use crate::space::memory::MemoryMonitor;
 use crate::space::slowdown::Slowdown;
+use crate::statistics::message_counts::{CountedRequest, MessageCounters};
+use crate::statistics::partition_readings::PartitionReadings;
+use crate::statistics::queue_history::QueueHistory;
+use crate::statistics::topic_counts::TopicCounts;
 
 /// A publish whose commit has taken this long does not wait for its copies in other groups, which will be slow too: it could
 /// time out although it is stored.

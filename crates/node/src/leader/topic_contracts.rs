@@ -63,7 +63,7 @@ impl ContractChecker {
     }
 
     /// Drops the records of deleted topics.
-    pub(super) fn retain_topics(&self, exists: impl Fn(&TopicKey) -> bool) {
+    pub(crate) fn retain_topics(&self, exists: impl Fn(&TopicKey) -> bool) {
         // Unlocked afterwards, since `exists` may wait for an entry.
         let topics: Vec<TopicKey> = self.by_topic.lock().keys().cloned().collect();
         for topic in topics.iter().filter(|it| !exists(it)) {

@@ -20,9 +20,9 @@ use zonemq_queue::state::inspect::QueueStatistics;
 
 use super::gauge::gauge_value;
 use super::named_queues::NamedQueues;
-use crate::leader::message_counts::Counts;
-use crate::leader::queue_readings::read_all_queues;
+use crate::queue_readings::read_all_queues;
 use crate::routing::groups::Groups;
+use crate::statistics::message_counts::Counts;
 
 /// The most queues with their own series.
 const MAX_QUEUES: usize = 20_000;

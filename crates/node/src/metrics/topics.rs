@@ -10,8 +10,8 @@ use prometheus_client::registry::Registry;
 use zonemq_queue::ids::TopicKey;
 
 use super::gauge::{gauge_value, metric};
-use crate::leader::topic_counts::CopyCounts;
 use crate::routing::groups::Groups;
+use crate::statistics::topic_counts::CopyCounts;
 
 /// The series of about 1,000 subscriptions.
 const MAX_SERIES_BYTES: usize = 750_000;

@@ -11,10 +11,10 @@ use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::queue_query::QueueQuery;
 use crate::inspection::backlog::Condition;
 use crate::inspection::recording::OwnRecording;
-use crate::leader::queue_history::Curves;
-use crate::leader::queue_history::copies::Offer;
 use crate::routing::groups::Groups;
 use crate::slow_zones::context::SlowZonesContext;
+use crate::statistics::queue_history::Curves;
+use crate::statistics::queue_history::copies::Offer;
 use crate::status::node_status::status_with_replicas;
 
 /// Values of the types with flattened fields or tags, whose samples cannot be derived.

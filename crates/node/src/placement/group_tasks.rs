@@ -8,7 +8,8 @@ use zonemq_raft::EntryEvents;
 
 use crate::cluster_query::history_exchange;
 use crate::leader::service::LeaderService;
-use crate::leader::{expirations, message_moves, queue_readings};
+use crate::leader::{expirations, message_moves};
+use crate::queue_readings;
 use crate::routing::channel_delivery;
 use crate::routing::router::Router;
 use crate::spread::busy_queues;

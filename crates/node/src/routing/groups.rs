@@ -19,8 +19,8 @@ use super::lines::Lines;
 use super::route::Route;
 use super::unfinished_batches::UnfinishedBatches;
 use super::ways::Ways;
-use crate::leader::queue_samples::ReplicaPeriods;
 use crate::leader::service::LeaderService;
+use crate::statistics::queue_samples::ReplicaPeriods;
 
 #[derive(Debug)]
 pub(crate) struct Groups {

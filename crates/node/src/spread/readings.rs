@@ -11,9 +11,9 @@ use tokio::time::sleep;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::query_link;
-use crate::leader::partition_readings::GroupReadings;
 use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
+use crate::statistics::partition_readings::GroupReadings;
 
 /// The pause between two readings of so many spread queues. With more, it is longer.
 const PAUSE: Duration = Duration::from_secs(1);

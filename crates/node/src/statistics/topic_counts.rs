@@ -148,7 +148,7 @@ impl TopicTraffic {
 
 impl TopicCounts {
     /// Counts the events of an entry, and notes the dropped messages as mistakes.
-    pub(super) fn count(
+    pub(crate) fn count(
         &self,
         events: &[Event],
         now: Millis,
@@ -216,7 +216,7 @@ impl TopicCounts {
     }
 
     /// A topic may be created again before [`Self::retain`] has missed it.
-    pub(super) fn forget_if_deleted_by(&self, command: &Command) {
+    pub(crate) fn forget_if_deleted_by(&self, command: &Command) {
         if let Command::Topic(command) = command
             && let TopicCommand::Delete { topic } = &**command
         {
@@ -225,7 +225,7 @@ impl TopicCounts {
     }
 
     /// Forgets deleted topics and subscriptions.
-    pub(super) fn retain(&self, existing: impl FnOnce() -> Topics) {
+    pub(crate) fn retain(&self, existing: impl FnOnce() -> Topics) {
         let mut all = self.0.lock();
         // Read under the lock, so that it has all that was counted.
         let existing = existing();

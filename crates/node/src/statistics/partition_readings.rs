@@ -51,7 +51,7 @@ pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, OfGroup>>>);
 
 impl PartitionReadings {
     /// A group that has not been asked yet counts as available.
-    pub(super) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
+    pub(crate) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
         let all = self.0.read();
         let known = all.get(&group);
         let by_queue = known.and_then(|it| it.by_queue.as_ref());
@@ -65,7 +65,7 @@ impl PartitionReadings {
         }
     }
 
-    pub(super) fn were_asked(&self) -> bool {
+    pub(crate) fn were_asked(&self) -> bool {
         !self.0.read().is_empty()
     }
 

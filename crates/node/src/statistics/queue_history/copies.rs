@@ -205,7 +205,7 @@ mod tests {
 
     use super::super::tests::{moment, reading};
     use super::*;
-    use crate::leader::queue_samples::combine;
+    use crate::statistics::queue_samples::combine;
 
     fn started(run: u64) -> QueueHistory {
         let history = QueueHistory::default();

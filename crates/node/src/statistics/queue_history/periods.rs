@@ -7,8 +7,8 @@ use zonemq_queue::time::Millis;
 
 use super::step::{Step, period_of};
 use super::{History, QueueHistory, STEP, STEP_MILLIS};
-use crate::leader::message_counts::Counts;
-use crate::leader::queue_samples::{Period, ReplicaPeriods, Standing};
+use crate::statistics::message_counts::Counts;
+use crate::statistics::queue_samples::{Period, ReplicaPeriods, Standing};
 
 impl QueueHistory {
     /// The history of a queue in periods of this many seconds. `created_at` is `None` if this replica lacks the queue.

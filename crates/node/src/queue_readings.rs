@@ -11,10 +11,10 @@ use zonemq_queue::state::inspect::QueueStatistics;
 use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::time::Millis;
 
-use super::partition_readings::{GroupReadings, KnownPartition, PartitionReading};
-use super::queue_history::{Moment, QueueReading, QueueRecord};
-use super::queue_samples::{STEP_MILLIS, Standing};
-use super::service::LeaderService;
+use crate::leader::service::LeaderService;
+use crate::statistics::partition_readings::{GroupReadings, KnownPartition, PartitionReading};
+use crate::statistics::queue_history::{Moment, QueueReading, QueueRecord};
+use crate::statistics::queue_samples::{STEP_MILLIS, Standing};
 
 /// Queues that are read at once, which takes about a hundred microseconds: no entry is applied meanwhile.
 const QUEUES_PER_READ: usize = 250;

@@ -12,7 +12,7 @@ use zonemq_queue::time::Millis;
 use super::message_counts::Counts;
 
 /// The time between two records.
-pub(super) const STEP_MILLIS: u64 = 5_000;
+pub(crate) const STEP_MILLIS: u64 = 5_000;
 /// A record is missing if it is this late.
 const LATE_MILLIS: u64 = 2_000;
 /// A little more than the history keeps, so that a query for more is told.

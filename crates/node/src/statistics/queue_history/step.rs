@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use zonemq_queue::time::Millis;
 
-use crate::leader::queue_samples::Standing;
+use crate::statistics::queue_samples::Standing;
 
 /// The usual period of CloudWatch, whose samples stay exact.
 const MERGED_SECONDS: u64 = 60;

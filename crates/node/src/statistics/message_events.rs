@@ -101,7 +101,7 @@ impl MessageEvents {
     }
 
     /// Frees old events. No new ones replace them on a node that is idle, or leads no longer.
-    pub(super) fn expire(&self, now: Millis) {
+    pub(crate) fn expire(&self, now: Millis) {
         let mut buffer = self.0.lock();
         buffer.make_room(now, usize::MAX);
         if buffer.events.len() < buffer.events.capacity() / 4 {
