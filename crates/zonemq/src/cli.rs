@@ -16,7 +16,6 @@ use crate::lab::sandbox::SandboxArgs;
 use crate::lab::sweep::SweepArgs;
 use crate::operate::backup::{BackupArgs, RestoreArgs, WebhooksArgs};
 use crate::operate::check_store::CheckStoreArgs;
-use crate::operate::container::ContainerArgs;
 use crate::operate::events::EventsArgs;
 use crate::operate::health::HealthArgs;
 use crate::operate::keys::KeysArgs;
@@ -27,15 +26,16 @@ use crate::operate::recover::RecoverArgs;
 use crate::operate::scale::{ScaleArgs, SpreadArgs};
 use crate::operate::send::{PublishArgs, SendArgs};
 use crate::operate::status::StatusArgs;
-use crate::operate::test_server::TestArgs;
 use crate::operate::top::TopArgs;
 use crate::operate::trace::TraceArgs;
 use crate::operate::trigger::TriggerArgs;
 use crate::operate::up::UpArgs;
-use crate::operate::with::WithArgs;
 use crate::options::{ClusterArgs, DataArgs, EndpointArgs};
 use crate::server::args::NodeArgs;
 use crate::server::router::RouterArgs;
+use crate::testing::container::ContainerArgs;
+use crate::testing::test_server::TestArgs;
+use crate::testing::with::WithArgs;
 
 /// Version, commit and build profile, for people.
 const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("ZONEMQ_BUILD"), ")");

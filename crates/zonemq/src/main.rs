@@ -4,7 +4,9 @@
 //! Read `cli` first: it names all subcommands. The folders below it, each of which imports only what follows it:
 //!
 //! - `lab`: for experiments: faults, scenarios, lessons, load, and the verdict on a history
+//! - `testing`: servers for the tests of applications: `with`, `test`, and the container image
 //! - `operate`: for people who run a cluster
+//! - `setup`: what a server gets before it is ready: queue files, init scripts, and the settings of the image
 //! - `server`: the node itself, and the router
 //! - `client`: requests to nodes
 //! - `local`: the local cluster, its folder and its processes
@@ -25,7 +27,9 @@ mod manual;
 mod operate;
 mod options;
 mod server;
+mod setup;
 mod terminal;
+mod testing;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -66,7 +70,7 @@ fn main() -> ExitCode {
 
 /// The command in the arguments and the environment, or the exit code after help or an error was printed.
 fn parse() -> Result<Command, ExitCode> {
-    let words = operate::container::with_default_command(std::env::args_os().collect());
+    let words = testing::container::with_default_command(std::env::args_os().collect());
     let mut all = environment::below_typed(environment::lenient(help::command_line()), &words);
     let matches = all.try_get_matches_from_mut(words);
     let matches = matches.map_err(|error| reject(&help::with_safe_advice(error)))?;
@@ -83,7 +87,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Restore(args) => return operate::backup::restore(args).await,
         Command::Webhooks(args) => operate::backup::webhooks(args).await,
         Command::Up(args) => operate::up::run(args).await,
-        Command::Test(args) => operate::test_server::run(args).await,
+        Command::Test(args) => testing::test_server::run(args).await,
         Command::Send(args) => operate::send::send(args).await,
         Command::Publish(args) => operate::send::publish(args).await,
         Command::Trigger(args) => operate::trigger::run(args).await,
@@ -119,7 +123,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
             manual::complete(shell);
             Ok(())
         }
-        Command::Container(args) => operate::container::run(args).await,
+        Command::Container(args) => testing::container::run(args).await,
         Command::ManualPages { folder } => manual::write_pages(&folder),
         Command::Compare(args) => lab::compare::run(&args),
         Command::Sweep(args) => return Ok(verdict(lab::sweep::run(&args).await)),
@@ -127,7 +131,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::With(args) if args.scenario.is_some() => {
             return Box::pin(lab::application::run(args)).await;
         }
-        Command::With(args) => return operate::with::run(args).await,
+        Command::With(args) => return testing::with::run(args).await,
     };
     done.map(|()| ExitCode::SUCCESS)
 }

@@ -7,8 +7,8 @@ use clap::{Arg, ArgMatches, Command};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use zonemq_policy::likely_meant;
 
-use super::image;
 use crate::options::Auth;
+use crate::setup::image;
 use crate::terminal::output::print_error;
 
 const PREFIX: &str = "ZONEMQ_";

@@ -25,14 +25,14 @@ use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs}
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
 use crate::local::{parent_process, ports, router, stopped_nodes};
-use crate::operate::init_scripts::ScriptRunner;
-use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::operate::trigger::detached;
 use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::operate::{ca, ignored_input};
 use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs, Switch};
+use crate::setup::init_scripts::ScriptRunner;
+use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;

@@ -28,9 +28,9 @@ use super::run::test_cluster::TestCluster;
 use super::run::{self, DEFAULT_SEED, Engine, messages};
 use crate::failure::Failure;
 use crate::files::report_file;
-use crate::operate::with::WithArgs;
-use crate::operate::with::runner::{Entry, Runner};
 use crate::terminal::output::{print_error, print_line};
+use crate::testing::with::WithArgs;
+use crate::testing::with::runner::{Entry, Runner};
 
 /// Requests that have ended, and are not in the ledger yet.
 const WAITING_REQUESTS: usize = 256;

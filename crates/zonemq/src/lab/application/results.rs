@@ -17,8 +17,8 @@ use crate::lab::run::observer::Observations;
 use crate::lab::run::report::{self, FinishedRun};
 use crate::lab::run::test_cluster::TestCluster;
 use crate::lab::run::{DEFAULT_SEED, results};
-use crate::operate::with::WithArgs;
 use crate::terminal::output::print_line;
+use crate::testing::with::WithArgs;
 
 /// Measures all requests of a command that took so long.
 pub(super) fn timeline(

@@ -8,8 +8,8 @@ use crate::files::{durable_file, lock};
 use crate::local::cluster::DataFolder;
 use crate::local::launch;
 use crate::local::parent_process::removed;
-use crate::operate::queue_file::Functions;
 use crate::options::DataArgs;
+use crate::setup::queue_file::Functions;
 use crate::terminal::stop_signal::StopSignal;
 
 /// Starts the process for the functions in the folder, and waits until `zonemq down` can find it.

@@ -1,7 +1,7 @@
 //! Calls functions with the messages of queues and topics. The crate `zonemq-trigger` does that for one function.
 //!
 //! 1. `zonemq trigger` has the settings of its function as options, and a queue file in its table `functions`
-//!    (`queue_file/functions.rs`). For a function behind a topic, the file gets a queue that is subscribed to the topic.
+//!    (`setup/queue_file/functions.rs`). For a function behind a topic, the file gets a queue that is subscribed to the topic.
 //! 2. Triggers run in the process of the command (`running.rs`): `trigger`, `up`, `test` or the image's. `with` runs them
 //!    itself and not in its `up`, so that their requests take the same way as those of its command.
 //! 3. `up --detach` leaves a process for them (`detached.rs`).

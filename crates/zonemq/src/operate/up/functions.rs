@@ -7,9 +7,9 @@ use super::UpArgs;
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::operate::queue_file::Functions;
 use crate::operate::trigger::detached;
 use crate::operate::trigger::running::{Running, Triggers, local_service};
+use crate::setup::queue_file::Functions;
 use crate::terminal::output::print_error;
 
 /// Returns the triggers if they run in this process.

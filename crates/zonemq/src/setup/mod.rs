@@ -7,6 +7,10 @@
 //! 3. The first node applies it with ordinary SQS and SNS requests (`node/src/api/queue_file.rs`), as it does again after a
 //!    reset. It answers with what is stored although the file does not have it.
 
+pub(crate) mod image;
+pub(crate) mod init_scripts;
+pub(crate) mod queue_file;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,10 +20,10 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use zonemq_node::{FILE_IS_PENDING, SETUP_PATH, ScriptState, Setup, SetupProgress, SetupStage};
 
+use self::init_scripts::ScriptRunner;
+use self::queue_file::{Functions, QueueFile};
 use crate::failure::Failure;
 use crate::http::{self, Client, Response};
-use crate::operate::init_scripts::{self, ScriptRunner};
-use crate::operate::queue_file::{Functions, QueueFile};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::terminal::output::print_error;
 

@@ -22,8 +22,8 @@ use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::sdk_environment::{SdkEnvironment, command_for};
 use crate::local::temporary_cluster::TemporaryCluster;
 use crate::local::{launch, router};
-use crate::operate::queue_file::Functions;
 use crate::operate::trigger::running::{Triggers, local_service};
+use crate::setup::queue_file::Functions;
 use crate::terminal::output::print_error;
 use crate::terminal::stop_signal::{Stop, StopSignal};
 

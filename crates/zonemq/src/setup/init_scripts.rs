@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::files::node_folder::LOST_AND_FOUND;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::sdk_environment::{SdkEnvironment, in_path, write_wrapper};
-use crate::operate::image;
+use crate::setup::image;
 use crate::terminal::output::print_error;
 
 const MAX_FILES: usize = 1000;

@@ -1,6 +1,6 @@
 //! Warns of the settings of `ElasticMQ`'s server that ask for something that zonemq does not do.
 
-use crate::operate::queue_file::hocon::{Content, Document, Note, Object, Value};
+use crate::setup::queue_file::hocon::{Content, Document, Note, Object, Value};
 
 /// A setting of that server.
 struct Setting {

@@ -18,11 +18,11 @@ use self::runner::{Entry, Runner};
 use crate::client::chaos::behaviours;
 use crate::failure::Failure;
 use crate::operate::ignored_input;
-use crate::operate::queue_file::CheckedFile;
-use crate::operate::setup::SetupArgs;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::public_url;
 use crate::options::{Switch, Tls, queue_groups, zone};
+use crate::setup::SetupArgs;
+use crate::setup::queue_file::CheckedFile;
 use crate::terminal::output::print_error;
 
 const ABOUT_THE_COMMAND: &str = "\

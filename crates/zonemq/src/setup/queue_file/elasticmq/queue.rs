@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::is_queue_name;
-use crate::operate::queue_file::contents::{DeadLetters, Queue, is_fifo};
-use crate::operate::queue_file::hocon::{Content, Location, Note, Object, Value};
+use crate::setup::queue_file::contents::{DeadLetters, Queue, is_fifo};
+use crate::setup::queue_file::hocon::{Content, Location, Note, Object, Value};
 
 /// The names of a setting: up to version 1 of `ElasticMQ`, and since version 2. The first wins.
 type Keys = [&'static str; 2];

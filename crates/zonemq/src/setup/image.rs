@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
-use crate::operate::setup::SetupArgs;
+use crate::setup::SetupArgs;
 use crate::terminal::output::print_error;
 
 /// The settings of the image itself, which `packaging/package.py` and `packaging/Dockerfile` write.
-pub(super) const SETTINGS: [(&str, &str); 6] = [
+pub(crate) const SETTINGS: [(&str, &str); 6] = [
     ("ZONEMQ_BOOTSTRAP", "true"),
     ("ZONEMQ_CLUSTER", "zonemq"),
     ("ZONEMQ_DATA", "/data"),
@@ -24,7 +24,7 @@ const SCRIPT_FOLDERS: [&str; 2] = [
 ];
 
 /// The file and the scripts that are mounted where ElasticMQ and LocalStack look for them.
-pub(super) fn mounted_files() -> SetupArgs {
+pub(crate) fn mounted_files() -> SetupArgs {
     let has_files = |folder: &PathBuf| folder.read_dir().is_ok_and(|mut it| it.next().is_some());
     SetupArgs {
         queues: Some(PathBuf::from(ELASTICMQ_FILE)).filter(|file| file.exists()),
@@ -36,18 +36,18 @@ pub(super) fn mounted_files() -> SetupArgs {
 }
 
 /// Whether this process runs in the image `zonemq`.
-pub(super) fn is_in_image() -> bool {
+pub(crate) fn is_in_image() -> bool {
     let is_set = |(name, _): &(&str, &str)| std::env::var_os(name).is_some();
     SETTINGS.iter().all(is_set)
 }
 
 /// Whether `packaging/localstack/docker-entrypoint.sh` has started this process.
-pub(super) fn replaces_localstack() -> bool {
+pub(crate) fn replaces_localstack() -> bool {
     std::env::var_os("ZONEMQ_IMAGE").is_some_and(|it| it == "localstack")
 }
 
 /// The file that these properties of Java name for ElasticMQ. Warns of all other properties.
-pub(super) fn file_of_properties(properties: &[String]) -> Option<PathBuf> {
+pub(crate) fn file_of_properties(properties: &[String]) -> Option<PathBuf> {
     let mut file = None;
     for property in properties {
         if let Some(path) = property.strip_prefix("config.file=") {
@@ -62,7 +62,7 @@ pub(super) fn file_of_properties(properties: &[String]) -> Option<PathBuf> {
 }
 
 /// In the image, adds the mounted files to the options that are not given.
-pub(super) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure> {
+pub(crate) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure> {
     if !is_in_image() {
         return Ok(given);
     }
@@ -80,7 +80,7 @@ pub(super) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure>
 }
 
 /// Some compose files mount the configuration at another path, which they name in a variable of Java.
-pub(super) fn warn_of_unread_file(mounted: &SetupArgs) {
+pub(crate) fn warn_of_unread_file(mounted: &SetupArgs) {
     const OTHER_FILE: &str = "/opt/config/elasticmq.conf";
     if mounted.queues.is_none() && Path::new(OTHER_FILE).exists() {
         print_error!("warning: {OTHER_FILE} is not read: mount it at {ELASTICMQ_FILE}");
@@ -88,7 +88,7 @@ pub(super) fn warn_of_unread_file(mounted: &SetupArgs) {
 }
 
 /// Says what holds `instead`, if LocalStack's variable asks to keep the data.
-pub(super) fn warn_of_persistence(instead: &str) {
+pub(crate) fn warn_of_persistence(instead: &str) {
     for name in ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"] {
         if std::env::var(name).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true")) {
             print_error!("warning: {name} is ignored: {instead}");
@@ -97,7 +97,7 @@ pub(super) fn warn_of_persistence(instead: &str) {
 }
 
 /// The refusal of init scripts.
-pub(super) fn cannot_run(scripts: &Path) -> Failure {
+pub(crate) fn cannot_run(scripts: &Path) -> Failure {
     Failure::Usage(format!(
         "the init scripts in {} need a shell and the AWS CLI, which this image does not have: use the image \
          zonemq-localstack, or describe the queues in a file for `test --queues`",

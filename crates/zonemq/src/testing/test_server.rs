@@ -9,12 +9,12 @@ use zonemq_faults::chaos::Behaviour;
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Audience, ShapeArgs};
-use crate::operate::image;
-use crate::operate::setup::SetupArgs;
 use crate::operate::up::{self, UpArgs};
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
+use crate::setup::SetupArgs;
+use crate::setup::image;
 
 const ABOUT_THE_SERVER: &str = "\
 It accepts any access key, and requests from other machines. Queues can be deleted and created again at once. Everything

@@ -21,13 +21,13 @@ use crate::files::identity::identity_file;
 use crate::files::node_folder::{joined_file, store_folder, test_server_file};
 use crate::http::{self, Client};
 use crate::local::launch::PRIVATE_NETWORKS;
-use crate::operate::image;
-use crate::operate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::operate::trigger::running::{Triggers, service};
 use crate::operate::up::READY_LINE;
 use crate::options::service::GivenNames;
 use crate::options::{Switch, environment};
 use crate::server::{self, args::NodeArgs};
+use crate::setup::image;
+use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
 use crate::terminal::output::{print_error, print_line};
 
 const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
