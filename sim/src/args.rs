@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Parser;
 use zonemq_bug_injection::Bug;
 
-use crate::syncs::FailingSync;
+use crate::search::syncs::FailingSync;
 
 /// Run a simulated zonemq cluster with faults, and judge whether it keeps its guarantees
 #[derive(Debug, Parser)]

@@ -12,7 +12,7 @@ use zonemq_scenario::{Network, Scenario, Size};
 use zonemq_workload::Seeded;
 
 use crate::args::CaseArgs;
-use crate::syncs::FailingSync;
+use crate::search::syncs::FailingSync;
 
 pub(crate) const FILE_END: &str = ".failure.toml";
 const DEFAULT_SEED: u64 = 1;

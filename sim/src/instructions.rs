@@ -20,10 +20,10 @@ use zonemq_sim_determinism as determinism;
 use crate::args::InstructionsArgs;
 use zonemq_workload::ClientPool;
 
-use crate::builds::Builds;
 use crate::cluster::Cluster;
+use crate::cluster::builds::Builds;
 use crate::run::simulation;
-use crate::workload;
+use crate::run::workload;
 use crate::world::{EPOCH, last_step};
 
 const SEED: u64 = 1;

@@ -7,45 +7,19 @@
 #[macro_use]
 mod output;
 
-mod addresses;
-mod application;
 mod args;
-#[cfg(unix)]
-mod bit_flips;
-mod bugs;
-mod builds;
 mod case;
 mod cluster;
-mod coverage;
-mod explore;
 mod faults;
-mod features;
-mod finished;
-mod groups;
 mod instructions;
 mod invariants;
-mod jobs;
-mod joining;
-mod kinds;
-mod lecture;
-mod limits;
-mod observer;
-mod placement;
-mod pressure;
-mod progress;
+mod lessons;
+mod parallel;
 mod report;
 mod run;
 mod script;
-mod shrink;
-mod signatures;
-mod software;
-mod spread;
-mod syncs;
-mod time_jumps;
-mod timeline;
-mod trace;
-mod violation;
-mod workload;
+mod scripted_checks;
+mod search;
 mod world;
 
 use std::process::ExitCode;
@@ -57,9 +31,12 @@ use zonemq_scenario::{Impossible, ScenarioError};
 
 use crate::args::{Args, RunArgs};
 use crate::case::Case;
-use crate::observer::Observer;
-use crate::report::HARNESS_FAILED;
-use crate::trace::Trace;
+use crate::report::observer::Observer;
+use crate::report::trace::Trace;
+use crate::report::{HARNESS_FAILED, timeline};
+#[cfg(unix)]
+use crate::search::bit_flips;
+use crate::search::{bugs, explore, kinds, shrink, syncs};
 
 /// The nodes' own.
 #[cfg(unix)]
@@ -75,7 +52,7 @@ fn main() -> ExitCode {
                 || error.is::<zonemq_workload::InvalidExpectation>()
                 || error.is::<shrink::NotBroken>()
                 || error.is::<case::ReplacesSource>()
-                || error.is::<lecture::BadScript>()
+                || error.is::<lessons::BadScript>()
             {
                 eprintln!("{error}");
             } else {
@@ -99,7 +76,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
     // The module for browsers is smaller without the other commands.
     #[cfg(target_os = "wasi")]
     return match args {
-        Args::Play(args) => lecture::play(args),
+        Args::Play(args) => lessons::play(args),
         _ => anyhow::bail!("in a browser, it has only the command `play`"),
     };
     #[cfg(unix)]
@@ -109,11 +86,11 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
         Args::Shrink(args) => shrink::shrink(args),
         Args::Flips(args) => bit_flips::flips(args),
         Args::Syncs(args) => syncs::syncs(args),
-        Args::Groups(args) => groups::check(args),
+        Args::Groups(args) => scripted_checks::check(args),
         Args::Bugs(args) => bugs::find_bugs(args),
         Args::Instructions(args) => instructions::count(args),
-        Args::Lecture(args) => lecture::record(args),
-        Args::Play(args) => lecture::play(args),
+        Args::Lecture(args) => lessons::record(args),
+        Args::Play(args) => lessons::play(args),
         Args::Faults { seed } => kinds::check_kinds(*seed),
         Args::List => {
             for (name, text) in zonemq_scenario::BUNDLED {

@@ -8,9 +8,9 @@ use zonemq_node::{FolderMark, NodeConfig, Progress, RESTORED_NODE, Restore};
 use zonemq_world::{Disk, DiskFile, OpenMode, World};
 
 use super::{Cluster, Host, zone_name};
-use crate::addresses::AddressBook;
-use crate::builds::Installed;
-use crate::software::{API_PORT, NodeHandle, Software, node_config};
+use crate::cluster::addresses::AddressBook;
+use crate::cluster::builds::Installed;
+use crate::cluster::software::{API_PORT, NodeHandle, Software, node_config};
 use crate::world::disk::DiskSnapshot;
 use crate::world::{self, SimWorld};
 

@@ -7,8 +7,8 @@ use zonemq_scenario::ClientAddress;
 use zonemq_world::AnyWorld;
 
 use super::Cluster;
-use crate::signatures;
-use crate::software::API_PORT;
+use crate::cluster::signatures;
+use crate::cluster::software::API_PORT;
 use crate::world::SimWorld;
 
 const NAME: &str = "router";

@@ -13,8 +13,8 @@ use zonemq_world::World;
 use super::effects::{LinkFault, disk_faults, millis, whole, why_no_effect};
 use super::file_damage::{FileDamages, NO_NODE_TO_DAMAGE};
 use super::rollback::DiskHistories;
+use crate::cluster::software::{Cause, End};
 use crate::cluster::{Cluster, Crash, HostIndex};
-use crate::software::{Cause, End};
 use crate::world::SimRandom;
 use crate::world::disk::{DiskFaults, PowerLoss};
 

@@ -5,8 +5,8 @@ use zonemq_scenario::Kind;
 
 use super::effects::quality;
 use super::injector::{Active, Injector};
+use crate::cluster::joining::JoinRequest;
 use crate::cluster::{Cluster, Crash, HostIndex};
-use crate::joining::JoinRequest;
 
 /// Maximum number of hosts, because each host makes each step slower.
 const MAX_NEW_NODES: usize = 4;

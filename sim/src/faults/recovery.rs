@@ -6,7 +6,7 @@ use zonemq_node::RulesVersion;
 use zonemq_world::World;
 
 use super::injector::Injector;
-use crate::builds::Builds;
+use crate::cluster::builds::Builds;
 use crate::cluster::{Cluster, Crash, HostIndex};
 
 impl Injector {

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use zonemq_world::Clock;
 
 use super::{EPOCH, elapsed};
-use crate::coverage::Coverage;
+use crate::world::coverage::Coverage;
 
 /// The clock of a host: simulated time with an error. Clones share it.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use zonemq_world::faulty::Latency;
 
 use super::SimRandom;
 use super::gates::Gates;
-use crate::coverage::Coverage;
+use crate::world::coverage::Coverage;
 
 #[derive(Debug, Default)]
 struct LinkState {

@@ -1,6 +1,7 @@
 //! The simulated world of a node, in which everything follows from the seed.
 
 mod clock;
+pub(crate) mod coverage;
 pub(crate) mod disk;
 mod fabric;
 mod gates;
@@ -14,10 +15,10 @@ pub(crate) use zonemq_workload::Seeded as SimRandom;
 use zonemq_world::{Random, World};
 
 pub(crate) use self::clock::SimClock;
+use self::coverage::Coverage;
 pub(crate) use self::disk::SimDisk;
 pub(crate) use self::gates::{Gates, Link, VOTE_LATENCY};
 pub(crate) use self::network::SimNetwork;
-use crate::coverage::Coverage;
 pub(crate) use fabric::Fabric;
 
 /// The start time of every simulation, 2026-01-01, so that all have the same time of day.

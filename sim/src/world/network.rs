@@ -21,7 +21,7 @@ use zonemq_world::{Address, Host, Listener, Network};
 use super::elapsed;
 use super::fabric::Fabric;
 use super::gates::Gate;
-use crate::addresses::FIRST_PEER_PORT;
+use crate::cluster::addresses::FIRST_PEER_PORT;
 
 /// Number of bytes that a reader takes from turmoil in advance.
 const INBOX_BYTES: usize = 4 << 20;

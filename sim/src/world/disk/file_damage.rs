@@ -217,8 +217,8 @@ impl DiskState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::coverage::Coverage;
     use crate::world::SimRandom;
+    use crate::world::coverage::Coverage;
     use crate::world::disk::PowerLoss;
 
     /// A file whose writes of 300 bytes were confirmed after 1, 2 and 3 seconds.

@@ -27,7 +27,7 @@ pub(crate) use self::damage::DiskSnapshot;
 use self::file::FileState;
 pub(crate) use self::open_file::SimFile;
 use super::SimRandom;
-use crate::coverage::Coverage;
+use crate::world::coverage::Coverage;
 
 /// What a disk writes as a whole or not at all.
 pub(crate) const SECTOR_BYTES: u64 = 512;

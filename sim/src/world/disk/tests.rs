@@ -3,8 +3,8 @@ use std::path::Path;
 use zonemq_world::{Disk, DiskFile, OpenMode};
 
 use super::{PowerLoss, SimDisk};
-use crate::coverage::Coverage;
 use crate::world::SimRandom;
+use crate::world::coverage::Coverage;
 
 const FOLDER: &str = "/data";
 const FILE: &str = "/data/file";

@@ -7,7 +7,7 @@
 //! The same lessons run in two other places:
 //!
 //! - In the console (`console/page/learn.js`), which cuts the links of a node where the terminal kills its process.
-//! - In the simulator (`sim/src/lecture/`), whose recordings the console and the lecture file play.
+//! - In the simulator (`sim/src/lessons/`), whose recordings the console and the lecture file play.
 //!
 //! A script of the sandbox is a lesson without texts. For each click, the page posts the whole script to `lab/sandbox.rs`,
 //! which returns the simulator's recording and verdict. A rule of Raft is switched off by injecting the bug that breaks it.

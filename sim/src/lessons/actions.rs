@@ -1,0 +1,248 @@
+//! Carries out the action of a step on the simulated cluster.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use zonemq_bug_injection::are_election_timers_stopped;
+use zonemq_lessons::{Action, Check, Control, EntryNode, FaultStep, Step, Timing};
+use zonemq_scenario::{Kind, Links, Target};
+use zonemq_workload::CallError;
+
+use super::client::Task;
+use super::faults::{AWAITS_VOTE, HostFault};
+use super::runner::{LessonRunner, SHORT_WAIT};
+use crate::cluster::HostIndex;
+use crate::cluster::joining::JoinRequest;
+use crate::script::Scripted;
+
+/// The length of a fault's step that expects nothing: enough for an election, and less than the lease of a leader.
+pub(super) const FAULT_SHOWN: Duration = Duration::from_millis(700);
+/// How long machines have no power in a power failure.
+const WITHOUT_POWER: Duration = Duration::from_millis(1500);
+/// Time between a fault and the message that is sent "at the same moment".
+const FAULT_LEAD: Duration = Duration::from_millis(5);
+
+/// How an action has ended.
+pub(super) enum Done {
+    /// Its consequences tell its result.
+    Plainly,
+    /// With this result.
+    With(String),
+    /// It had no effect, or its request failed, for this reason.
+    Not(String),
+}
+
+impl Done {
+    pub(super) fn no_target() -> Done {
+        Done::Not("no node has this role now, so nothing was done.".to_owned())
+    }
+}
+
+impl LessonRunner {
+    pub(super) fn perform(&mut self, step: &Step) -> anyhow::Result<Done> {
+        let is_possible = match &step.act {
+            Action::Control(control) => return self.control(control),
+            Action::DestroyDisk { who } => return self.destroy_disks(who),
+            Action::Fault { fault, .. } => self.inject(fault)?,
+            Action::Restart { who } => {
+                let hosts = self.resolve(who);
+                self.faults.end(&mut self.cluster, |effect| {
+                    effect.stopped().is_some_and(|host| hosts.contains(&host))
+                });
+                self.begin_anew()?;
+                !hosts.is_empty()
+            }
+            Action::Reconnect { who } => {
+                let hosts = self.resolve(who);
+                self.faults.end(&mut self.cluster, |effect| {
+                    let is_end =
+                        |host: &HostIndex| effect.host == *host || effect.peer == Some(*host);
+                    effect.is_of_links() && hosts.iter().any(is_end)
+                });
+                !hosts.is_empty()
+            }
+            Action::Heal => {
+                self.heal();
+                self.begin_anew()?;
+                true
+            }
+            Action::Wait { millis } => self.pass(Duration::from_millis(*millis)).map(|()| true)?,
+            Action::AddNode => {
+                self.cluster
+                    .join(self.cluster.new_zone(), JoinRequest::Stay);
+                // An isolated node must not reach the new one either.
+                for (number, _) in self.faults.active(|it| it.kind == Kind::Isolate) {
+                    self.faults.suspend(number, &mut self.cluster);
+                    self.faults.resume(number, &mut self.cluster);
+                }
+                true
+            }
+            Action::ReplaceNode => {
+                // The first node stays, because clients usually connect to it.
+                let Some(old) = self.followers().into_iter().find(|id| *id != 1) else {
+                    return Ok(Done::Not("no node can be replaced now.".to_owned()));
+                };
+                return self.change_members(old, json!({ "action": "replace", "node": old }));
+            }
+            _ => true,
+        };
+        if !is_possible {
+            return Ok(Done::no_target());
+        }
+        if step.act.queue().is_none() {
+            return Ok(Done::Plainly);
+        }
+        let contacts = self.contacts(step.via)?;
+        for (number, mute) in self.faults.active(|it| it.kind == Kind::LoseResponses) {
+            // A connection needs answers as well. Only those to requests get lost.
+            self.faults.suspend(number, &mut self.cluster);
+            let _ = self.ask(Task::Connect(self.cluster.host(mute.host).api))?;
+            self.faults.resume(number, &mut self.cluster);
+        }
+        let task = Task::Perform(step.act.clone(), contacts);
+        if let (Action::Send(message), Check::Done, true) =
+            (&step.act, &step.check, self.gates.hold_any())
+        {
+            let (through, _) = match message.through {
+                EntryNode::FormerLeader => contacts.former,
+                EntryNode::Other => contacts.other,
+            };
+            return self.begin_send(task, (message.queue, &message.body), through);
+        }
+        Ok(match self.ask(task)? {
+            Ok(()) => Done::Plainly,
+            Err(CallError::Failed(why)) => Done::Not(format!("the request failed: {why}")),
+            Err(CallError::Unknown(_)) => {
+                Done::Not(format!("n{} gave no answer.", contacts.other.0))
+            }
+        })
+    }
+
+    /// Ends all faults, lets all messages pass, and lets the timers run.
+    pub(super) fn heal(&mut self) {
+        self.faults.end(&mut self.cluster, |_| true);
+        for (link, _) in self.gates.waiting() {
+            self.gates.release(link);
+        }
+        self.timers.set_stopped(false, self.cluster.now());
+    }
+
+    /// Asks the leader for a change after which this node leaves.
+    pub(super) fn change_members(&mut self, leaving: u64, change: Value) -> anyhow::Result<Done> {
+        let Some(leader) = self.cluster.leader() else {
+            return Ok(Done::Not(
+                "only a leader changes the members, and there is none.".to_owned(),
+            ));
+        };
+        if let Err(error) = self.ask(Task::Change(self.cluster.host(leader).api, change))? {
+            return Ok(Done::Not(format!("the change was rejected: {error}")));
+        }
+        self.notes.leaving = Some(leaving);
+        Ok(Done::Plainly)
+    }
+
+    /// The nodes of a target; none if no node has the role.
+    pub(super) fn resolve(&self, target: &Target) -> Vec<HostIndex> {
+        let ids = match target {
+            // These two also exist without a leader, and leave out nodes that a lesson has cut off or removed.
+            Target::All => return self.members_since(self.now()),
+            Target::List(targets) => {
+                let hosts: BTreeSet<HostIndex> =
+                    targets.iter().flat_map(|it| self.resolve(it)).collect();
+                return hosts.into_iter().collect();
+            }
+            Target::Follower => self.followers().into_iter().take(1).collect(),
+            _ => target.resolve(&self.cluster.members()).unwrap_or_default(),
+        };
+        self.cluster.hosts_of(&ids)
+    }
+
+    /// Returns whether the fault had a target.
+    fn inject(&mut self, fault: &FaultStep) -> anyhow::Result<bool> {
+        let (mut hosts, peers) = match &fault.target {
+            Links::Of(target) => (self.resolve(target), vec![None]),
+            Links::OneWay(one, other) | Links::BothWays(one, other) => {
+                let peers = self.resolve(other).into_iter().map(Some);
+                (self.resolve(one), peers.collect())
+            }
+        };
+        let mut kind = fault.kind;
+        match fault.timing {
+            Timing::Now => {}
+            Timing::AfterVote => kind = AWAITS_VOTE,
+            Timing::SwapSides => self
+                .faults
+                .end(&mut self.cluster, |it| it.kind == kind && it.peer.is_none()),
+            Timing::Brief { machines } => {
+                hosts.reverse();
+                hosts.sort_by_key(|host| Some(*host) != self.cluster.leader());
+                hosts.truncate(machines);
+            }
+        }
+        let (is_one_way, cut) = (matches!(fault.target, Links::OneWay(..)), fault.cut);
+        let of_host = |host| {
+            let others = peers.iter().filter(move |peer| **peer != Some(host));
+            others.map(move |&peer| HostFault {
+                kind,
+                host,
+                peer,
+                is_one_way,
+                cut,
+            })
+        };
+        let effects: Vec<HostFault> = hosts.into_iter().flat_map(of_host).collect();
+        for effect in &effects {
+            self.faults.begin(*effect, &mut self.cluster);
+            if matches!(kind, Kind::Isolate | Kind::Kill) && effect.peer.is_none() {
+                let id = self.cluster.host(effect.host).id;
+                self.notes.behind.get_or_insert(id);
+            }
+        }
+        if let Timing::Brief { .. } = fault.timing {
+            self.pass(WITHOUT_POWER)?;
+            self.faults
+                .end(&mut self.cluster, |effect| effects.contains(&effect));
+        }
+        // A client notices nothing for a moment.
+        self.pass(FAULT_LEAD)?;
+        Ok(!effects.is_empty())
+    }
+
+    /// Whether a step ends after a moment, so that the next message can be chosen before any node gives up waiting.
+    pub(super) fn is_brief(&self, act: &Action) -> bool {
+        self.gates.hold_any()
+            && matches!(
+                act,
+                Action::Send(_)
+                    | Action::Control(
+                        Control::Hold { .. }
+                            | Control::Deliver(_)
+                            | Control::Drop(_)
+                            | Control::Release(_)
+                            | Control::TimeOut { .. }
+                    )
+            )
+    }
+
+    /// Lets the consequences of a step that expects nothing happen.
+    pub(super) fn let_happen(&mut self, act: &Action) -> anyhow::Result<()> {
+        match act {
+            _ if self.is_brief(act) => Ok(()),
+            Action::Fault { send: None, .. } => self.pass(FAULT_SHOWN),
+            Action::Heal
+            | Action::Restart { .. }
+            | Action::Reconnect { .. }
+            | Action::AddNode
+            | Action::ReplaceNode
+            | Action::Control(Control::StartTimers | Control::Release(_) | Control::Repair(_)) => {
+                self.pass(FAULT_SHOWN)?;
+                let is_directed = self.gates.hold_any() || are_election_timers_stopped();
+                let is_over = |runner: &LessonRunner| is_directed || runner.is_quiet();
+                self.until(SHORT_WAIT.saturating_sub(FAULT_SHOWN), is_over)
+                    .map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,461 @@
+//! The simulated cluster of a lesson: carries out its steps, and records them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use tokio::sync::{mpsc, oneshot};
+use zonemq_bug_injection::Limit;
+use zonemq_lessons::{
+    Action, Answer, BrokenGuarantee, Check, ClientNotes, Elections, Lesson, NodeView, Notes, Queue,
+    RecordedStep, Rule, Sent, Step,
+};
+use zonemq_recording::{KEPT, Recording, micros};
+use zonemq_scenario::{Kind, Size, Store};
+use zonemq_sim_determinism as determinism;
+use zonemq_workload::{CallError, Contacts, Recorder};
+
+use super::actions::Done;
+use super::client::{self, Order, Task};
+use super::controls::{MOMENT, Timers};
+use super::destruction::Beginning;
+use super::disks::Disks;
+use super::faults::{Faults, HostFault};
+use super::{BadScript, nodes};
+use crate::cluster::builds::Builds;
+use crate::cluster::software::{Cause, Layout};
+use crate::cluster::{Cluster, HostIndex};
+use crate::invariants::Invariants;
+use crate::invariants::violation::Broken;
+use crate::report::observer::Observer;
+use crate::run;
+use crate::script::Scripted;
+use crate::world::{self, EPOCH, Gates};
+
+/// After this time, the nodes have agreed on their rules, and nothing happens any more without a client.
+pub(super) const QUIET_AFTER: Duration = Duration::from_secs(8);
+/// The longest script. It bounds the time and the memory of a run.
+const MAX_SCRIPT: Duration = Duration::from_mins(5);
+/// Maximum time for the requests of a step.
+const TIMEOUT: Duration = Duration::from_secs(40);
+/// How long a step waits for its expected result.
+const EXPECTED_WITHIN: Duration = Duration::from_secs(20);
+/// The longest wait for a result that may never come: after a repair, or without a rule.
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
+/// What is recorded before and after a step.
+const MARGIN: Duration = Duration::from_millis(50);
+/// Time for the followers to learn of the last commit, before the next step.
+const PAUSE: Duration = Duration::from_millis(100);
+/// While messages are held, a recording begins this much earlier, so that it has the sending of those that arrive.
+const LEAD_IN: Duration = Duration::from_millis(2500);
+const WHEN_NEW_NODES_VOTE: &str = " A new node gets a vote after five seconds if it replaces a voter, or if there are five nodes for the first time.";
+const MILLIS_BETWEEN_ELECTION_CHECKS: u128 = 100;
+
+/// Where the client reports its notes and the result of a task.
+type Report = oneshot::Receiver<(ClientNotes, Result<(), CallError>)>;
+
+/// The cluster of a lesson, with notes on its state.
+pub(super) struct LessonRunner {
+    pub(super) cluster: Cluster,
+    orders: mpsc::UnboundedSender<Order>,
+    /// A send whose answer may come in a later step, because messages are held.
+    pub(super) waiting: Option<(Sent, Report)>,
+    pub(super) history: Recorder,
+    pub(super) notes: Notes,
+    pub(super) faults: Faults,
+    pub(super) gates: Gates,
+    pub(super) timers: Timers,
+    pub(super) without: Option<Rule>,
+    pub(super) elections: Elections,
+    pub(super) beginning: Beginning,
+    /// Nodes that the cluster has removed, and when.
+    removed: Vec<(HostIndex, Duration)>,
+    pub(super) logs: nodes::Logs,
+    pub(super) disks: Disks,
+    /// The end of the last step's recording.
+    shown_until: Duration,
+    pub(super) invariants: Invariants,
+    /// The last time at which no election was overdue.
+    pub(super) had_leader: Duration,
+    /// The leader that a majority has reached at the last check, and its term.
+    pub(super) stable_leader: Option<(HostIndex, u64)>,
+    /// The nodes that have lost the end of their logs, or all of them.
+    pub(super) truncated: BTreeSet<HostIndex>,
+    /// The newest log file of each node before the last send, and the end of its data.
+    pub(super) log_ends: BTreeMap<HostIndex, (PathBuf, u64)>,
+    /// The first violation of each guarantee.
+    pub(super) broken: Vec<BrokenGuarantee>,
+    /// What the simulator sees of the nodes, if that is compared with their recordings.
+    observer: Option<Observer>,
+}
+
+impl Scripted for LessonRunner {
+    fn now(&self) -> Duration {
+        self.cluster.now()
+    }
+
+    fn step(&mut self) -> anyhow::Result<()> {
+        let (_, ended) = self.cluster.step()?;
+        determinism::advance(EPOCH + self.cluster.now());
+        if let Some(observer) = &self.observer {
+            observer.look(&self.cluster);
+        }
+        self.invariants.check(&self.cluster, &self.truncated);
+        self.faults.watch_votes(&mut self.cluster);
+        self.disks.look(&self.cluster, &self.faults);
+        if self
+            .now()
+            .as_millis()
+            .is_multiple_of(MILLIS_BETWEEN_ELECTION_CHECKS)
+        {
+            self.check_elections();
+            self.check_leader_stays();
+        }
+        if let Some((notes, _)) = self
+            .waiting
+            .as_mut()
+            .and_then(|(_, report)| report.try_recv().ok())
+        {
+            (self.notes.client, self.waiting) = (notes, None);
+        }
+        for (index, end) in ended {
+            if end.cause == Cause::Removed {
+                self.removed.push((index, self.cluster.now()));
+            } else {
+                let name = &self.cluster.host(index).name;
+                self.invariants.report(
+                    Broken::NodeStopped,
+                    format!("{name} has stopped: {}", end.reason),
+                );
+                self.faults
+                    .begin(HostFault::new(Kind::Kill, index), &mut self.cluster);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl LessonRunner {
+    /// Starts a cluster, and creates the queues of the lesson.
+    pub(super) fn enter(
+        lesson: &Lesson,
+        observer: Option<Observer>,
+    ) -> anyhow::Result<LessonRunner> {
+        run::watch_panics();
+        let most = lesson
+            .entries_per_message
+            .map(|most| (Limit::EntriesInAnAppend, most.get().into()));
+        zonemq_bug_injection::make_small(most.into_iter().collect());
+        // Without jitter, a browser shows the same run as the program.
+        let sim = run::simulation_with_jitter(lesson.seed, Duration::ZERO);
+        let size = Size {
+            zones: lesson.voters,
+            ..Size::default()
+        };
+        let mut cluster = Cluster::start(
+            sim,
+            lesson.seed,
+            size,
+            Layout {
+                takes_detours: lesson.takes_detours,
+                ..Store::default().into()
+            },
+            1,
+            Builds::Newest,
+            world::recorder,
+        );
+        let (orders, history) = client::start(&mut cluster)?;
+        let mut runner = LessonRunner {
+            gates: cluster.fabric.add_gates(),
+            cluster,
+            orders,
+            waiting: None,
+            history,
+            notes: Notes::default(),
+            faults: Faults::new(lesson.seed),
+            timers: Timers::default(),
+            without: lesson.without,
+            elections: lesson.elections,
+            beginning: Beginning::default(),
+            removed: Vec::new(),
+            logs: nodes::Logs::default(),
+            disks: Disks::default(),
+            shown_until: Duration::ZERO,
+            invariants: Invariants::default(),
+            had_leader: Duration::ZERO,
+            stable_leader: None,
+            truncated: BTreeSet::new(),
+            log_ends: BTreeMap::new(),
+            broken: Vec::new(),
+            observer,
+        };
+        runner.pass(QUIET_AFTER)?;
+        runner
+            .evaluate(&Check::Converged)?
+            .map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
+        runner.notes.note_leader(&runner.views());
+        // Always the standard queue too: a new step of a script must not change the earlier ones.
+        let queues: BTreeSet<Queue> = lesson
+            .queues
+            .iter()
+            .copied()
+            .chain([Queue::Standard])
+            .collect();
+        runner.begin_with(queues.into_iter().collect())?;
+        runner.pass(PAUSE)?;
+        let now = runner.now();
+        // This reads the logs before a node can be down.
+        nodes::recorded(&mut runner, now.saturating_sub(MARGIN), now)?;
+        runner.shown_until = now;
+        let committed = runner.views().iter().map(|node| node.committed).max();
+        runner.gates.pass_entries_until(committed.unwrap_or(0));
+        runner.pass(MARGIN)?;
+        Ok(runner)
+    }
+
+    /// Carries out a step, and returns its recording.
+    pub(super) fn take(
+        &mut self,
+        step: &Step,
+        number: usize,
+    ) -> anyhow::Result<RecordedStep<Recording>> {
+        if self.now() > QUIET_AFTER + MAX_SCRIPT {
+            bail!(BadScript(format!(
+                "a script takes at most {} simulated minutes: remove some steps",
+                MAX_SCRIPT.as_secs() / 60
+            )));
+        }
+        self.notes.begin(&step.act, &self.views());
+        if !step.act.messages().is_empty() {
+            self.note_log_ends();
+        }
+        let is_held = self.gates.hold_any();
+        let start = self
+            .now()
+            .saturating_sub(if is_held { LEAD_IN } else { MARGIN });
+        let (shown_from, before) = (self.shown_until, self.notes.client.clone());
+        let was_waiting = self.waiting.is_some();
+        let done = self.perform(step)?;
+        let seen = self.result(step, done)?;
+        let is_brief = self.is_brief(&step.act);
+        self.shown_until = self.now() + if is_brief { MOMENT } else { PAUSE };
+        let (mut recording, snapshots) = nodes::recorded(self, start, self.shown_until)?;
+        if is_held {
+            nodes::show_from(&mut recording, micros(shown_from.saturating_sub(start)));
+        }
+        let held = self.held();
+        if !is_brief {
+            self.pass(MARGIN)?;
+        }
+        self.note_violations(Some(number));
+        let mut after = self.notes.client.clone();
+        let is_answered =
+            was_waiting && after.sent.len() > before.sent.len() && step.act.messages().is_empty();
+        let answer = is_answered.then(|| after.describe_last_send());
+        after
+            .sent
+            .extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
+        let requests = client::requests(&before, after, start);
+        Ok(RecordedStep {
+            missed: seen.is_err() && !matches!(step.check, Check::Done),
+            seen: [Some(seen.unwrap_or_else(|seen| seen)), answer]
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join(" "),
+            start: micros(start),
+            sends: requests.sent,
+            receives: requests.asked,
+            changes: requests.changes,
+            held,
+            snapshots,
+            recording,
+        })
+    }
+
+    /// Waits for the result of a step. Says what was seen, and whether the step expects that.
+    fn result(&mut self, step: &Step, done: Done) -> anyhow::Result<Result<String, String>> {
+        Ok(match (done, &step.check) {
+            (Done::Not(why), check) if !matches!(check, Check::ReceiveFailed) => Err(why),
+            (Done::With(told), Check::Done) => Ok(told),
+            (_, Check::Done) => {
+                self.let_happen(&step.act)?;
+                let seen = self.notes.describe(&step.act, &self.views());
+                Ok(match step.act {
+                    Action::AddNode => seen + WHEN_NEW_NODES_VOTE,
+                    _ => seen,
+                })
+            }
+            (_, check) => {
+                if let Check::NoLeader = check {
+                    self.let_happen(&step.act)?;
+                }
+                // Without a rule, it matters what happened, and not what is missing.
+                self.evaluate(check)?.map_err(|missed| match self.without {
+                    None => missed,
+                    Some(_) => self.notes.describe(&step.act, &self.views()),
+                })
+            }
+        })
+    }
+
+    /// Gives the client a task, after it has finished a send that is still waiting.
+    fn order(&mut self, task: Task) -> anyhow::Result<Report> {
+        self.until(TIMEOUT, |runner| runner.waiting.is_none())?;
+        let (done, report) = oneshot::channel();
+        self.orders
+            .send((task, done))
+            .map_err(|_| anyhow!("the client has ended"))?;
+        Ok(report)
+    }
+
+    /// Lets the client carry out a task.
+    pub(super) fn ask(&mut self, task: Task) -> anyhow::Result<Result<(), CallError>> {
+        let mut report = self.order(task)?;
+        let end = self.cluster.now() + TIMEOUT;
+        while self.cluster.now() < end {
+            if let Ok((notes, result)) = report.try_recv() {
+                self.notes.client = notes;
+                return Ok(result);
+            }
+            self.step()?;
+        }
+        bail!("the client is not done in time")
+    }
+
+    /// Lets the client send a message via this node, and waits for the answer only for a moment.
+    pub(super) fn begin_send(
+        &mut self,
+        task: Task,
+        (queue, body): (Queue, &str),
+        through: u64,
+    ) -> anyhow::Result<Done> {
+        let report = self.order(task)?;
+        let sent = Sent {
+            queue: queue.name().to_owned(),
+            body: body.to_owned(),
+            through,
+            answer: Answer::Waiting,
+            began: self.now(),
+            ended: self.now(),
+        };
+        self.waiting = Some((sent, report));
+        Ok(if self.until(MOMENT, |runner| runner.waiting.is_none())? {
+            Done::Plainly
+        } else {
+            Done::With(format!("the client of {body:?} waits for an answer."))
+        })
+    }
+
+    pub(super) fn expected_within(&self) -> Duration {
+        if self.without.is_none() {
+            EXPECTED_WITHIN
+        } else {
+            SHORT_WAIT
+        }
+    }
+
+    /// Waits until the check is fulfilled. The inner result says what was seen, in both cases.
+    fn evaluate(&mut self, check: &Check) -> anyhow::Result<Result<String, String>> {
+        let end = self.cluster.now() + self.expected_within();
+        loop {
+            let is_over = self.cluster.now() > end;
+            // The leader of a new term writes some entries. What is said must be what is shown.
+            let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
+            if !is_early
+                && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over)
+            {
+                return Ok(seen);
+            }
+            self.step()?;
+        }
+    }
+
+    /// Whether all nodes follow one leader, and none has an entry that is not applied everywhere.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.cluster
+            .is_settled(&self.removed.iter().map(|(host, _)| *host).collect())
+    }
+
+    /// All nodes as they describe themselves, without those that the cluster has removed.
+    fn views(&self) -> Vec<NodeView> {
+        let voters = self.cluster.voters();
+        let left = self.notes.leaving;
+        let hosts = self.cluster.indexes().filter(|index| {
+            let id = self.cluster.host(*index).id;
+            id != 0 && (voters.contains(&id) || left != Some(id))
+        });
+        let view = |index: HostIndex| {
+            let id = self.cluster.host(index).id;
+            let status = self.cluster.status(index);
+            NodeView {
+                id,
+                votes: voters.contains(&id),
+                role: status.map_or_else(String::new, |status| status.role.as_str().to_owned()),
+                term: status.map_or(0, |status| status.term),
+                committed: status.map_or(0, |status| status.committed_index),
+                applied: status.map_or(0, |status| status.applied_index),
+            }
+        };
+        hosts.map(view).collect()
+    }
+
+    /// Whether a node is cut off from all others.
+    fn is_away(&self, id: u64) -> bool {
+        let hosts = self.cluster.hosts_of(&[id]);
+        self.faults
+            .any(|fault| hosts.iter().any(|host| fault.isolates(*host)))
+    }
+
+    /// The followers that vote and are not cut off, the last one first.
+    pub(super) fn followers(&self) -> Vec<u64> {
+        let views = self.views().into_iter().rev();
+        let followers =
+            views.filter(|node| node.role == "follower" && node.votes && !self.is_away(node.id));
+        followers.map(|node| node.id).collect()
+    }
+
+    /// The nodes to send requests to, unless the step names one.
+    pub(super) fn contacts(&self, via: Option<u64>) -> anyhow::Result<Contacts> {
+        let former = via.unwrap_or(self.notes.former);
+        let mut others = self.views();
+        others.retain(|node| via.is_none() && !self.is_away(node.id));
+        let address = |id| {
+            Some(
+                self.cluster
+                    .host(*self.cluster.hosts_of(&[id]).first()?)
+                    .api,
+            )
+        };
+        Contacts::choose(former, &others, address)
+            .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))
+    }
+
+    /// Fails if what the nodes have recorded is not what the simulator has seen of them.
+    pub(super) fn check_recording(&mut self) -> anyhow::Result<()> {
+        let Some(observer) = self.observer.clone() else {
+            return Ok(());
+        };
+        let end = self.cluster.now();
+        let start = end.saturating_sub(KEPT);
+        let (mut recording, _) = nodes::recorded(self, start, end)?;
+        for rpc in &mut recording.rpcs {
+            rpc.sent += micros(start);
+            rpc.received = rpc.received.map(|at| at + micros(start));
+        }
+        nodes::compare(&recording, &mut observer.seen())
+    }
+
+    /// The nodes that belonged to the cluster at this time or later.
+    pub(super) fn members_since(&self, start: Duration) -> Vec<HostIndex> {
+        let is_gone = |index: &HostIndex| {
+            let mut removed = self.removed.iter();
+            removed.any(|(removed, at)| removed == index && *at < start)
+        };
+        self.cluster
+            .indexes()
+            .filter(|index| !is_gone(index))
+            .collect()
+    }
+}

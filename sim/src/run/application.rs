@@ -1,0 +1,97 @@
+//! Runs an application that the seed draws: its clients, and the operator's part in it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::sync::watch;
+use zonemq_keys::{AccessKey, Sealer, Secret};
+use zonemq_scenario::{Application, Feature};
+use zonemq_workload::{ClientPool, Credentials, GUEST_ACCOUNT, Job};
+
+use crate::case::Calls;
+use crate::cluster::Cluster;
+use crate::cluster::signatures;
+use crate::run::spread;
+use crate::run::workload::{self, Task};
+use crate::world::SimRandom;
+
+/// A queue is empty if nothing arrives for so long: all visibility timeouts and delays are over by then.
+pub(crate) const QUIET: Duration = Duration::from_secs(3);
+
+/// The application of a seed. Policies need signatures.
+pub(crate) fn draw(seed: u64, has_queue_groups: bool, is_signed: bool) -> Application {
+    let of_cluster = [
+        (Feature::Groups, has_queue_groups),
+        (Feature::Policies, is_signed),
+    ];
+    let of_cluster = of_cluster
+        .into_iter()
+        .filter_map(|(it, has)| has.then_some(it));
+    let of_cluster: BTreeSet<Feature> = of_cluster.collect();
+    Application::draw(&of_cluster, &mut SimRandom::new(seed, "application"))
+}
+
+/// The clients of an application, and the operators who work in the time for which those are `busy`.
+pub(crate) fn tasks(
+    cluster: &Cluster,
+    pool: &ClientPool,
+    application: &Application,
+    (seed, calls): (u64, Option<&Calls>),
+    busy: Duration,
+) -> (Vec<Task>, Vec<Task>) {
+    let guest = cluster.credentials.clone().map(|root| Credentials {
+        key: AccessKey {
+            id: "AKIAGUEST00000000000".to_owned(),
+            secret: Secret::new("the guest's secret".to_owned()),
+        },
+        ..root
+    });
+    let (key_created, has_key) = watch::channel(false);
+    let jobs = Job::all_of(application).into_iter().enumerate();
+    let clients = jobs.map(|(number, job)| -> Task {
+        let mut config = workload::config(cluster, number, seed, calls);
+        if let Job::ReceiveAsGuest(_) = job {
+            config.credentials.clone_from(&guest);
+            let (pool, application, mut has_key) =
+                (pool.clone(), application.clone(), has_key.clone());
+            return Box::pin(async move {
+                // Until its creation is acknowledged, the key may be refused like one without permission.
+                if has_key.wait_for(|it| *it).await.is_ok() {
+                    pool.application_client(&application, config).run(job).await;
+                }
+            });
+        }
+        Box::pin(pool.application_client(application, config).run(job))
+    });
+    let (clients, mut operators) = (clients.collect(), Vec::new());
+    let queues = application.queues.iter();
+    for queue in queues.filter(|it| it.has(Feature::Spread)) {
+        let random = SimRandom::new(seed, &format!("spread {}", queue.name));
+        // A queue that is spread before its first message has no hand-over.
+        let latest = if random.draw(|rng| rand::Rng::random_bool(rng, 0.4)) {
+            busy / 2
+        } else {
+            Duration::ZERO
+        };
+        let spreading =
+            spread::at_a_random_moment(cluster, &pool.recorder, &queue.name, &random, latest);
+        operators.push(workload::at_most(busy, spreading));
+    }
+    if let Some(Credentials { key, .. }) = guest {
+        let sealer = Sealer::of_cluster(&signatures::cluster_key());
+        let secret = sealer.seal(&key.id, key.secret.expose().as_bytes(), [0; 12]);
+        let input = json!({"action": "create", "id": key.id, "user": "guest", "account": GUEST_ACCOUNT, "sealed_secret": secret});
+        let creating = workload::operate(
+            cluster,
+            "/admin/keys".to_owned(),
+            input,
+            SimRandom::new(seed, "guest"),
+        );
+        operators.push(workload::at_most(busy, async move {
+            creating.await;
+            key_created.send_replace(true);
+        }));
+    }
+    (clients, operators)
+}

@@ -1,0 +1,222 @@
+//! Does what the diagnosis says, with the requests that the commands send.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{bail, ensure};
+use serde_json::json;
+use zonemq_admin::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
+use zonemq_node::{ZoneRisk, zone_risk};
+use zonemq_raft::GroupId;
+
+use super::{Outage, ZONES};
+use crate::script::Scripted;
+use crate::scripted_checks::operator::Request;
+
+/// For all steps together, and for one recovery.
+const WHOLE_WITHIN: Duration = Duration::from_mins(3);
+const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
+
+impl Outage {
+    pub(super) fn follow_until_whole(&mut self) -> anyhow::Result<()> {
+        let end = self.operator.now() + WHOLE_WITHIN;
+        while self.follow_one_step()?
+            || !self.operator.is_settled()
+            || self.crowded_group().is_some()
+        {
+            if self.operator.now() > end {
+                let (diagnosis, cluster) = (self.diagnose()?, &self.operator.cluster);
+                let groups: Vec<String> =
+                    diagnosis.groups.iter().map(ToString::to_string).collect();
+                let unsettled = cluster.unsettled_queue_group(&self.operator.gone);
+                let unsettled = unsettled.or_else(|| self.crowded_group());
+                bail!(
+                    "the cluster is not whole: {groups:?}; {unsettled:?}; {}",
+                    cluster.describe_positions()
+                );
+            }
+            self.operator.pass(Duration::from_secs(1))?;
+        }
+        self.operator.contact = self.best_node()?;
+        Ok(())
+    }
+
+    /// Describes a group that has most of its votes in a minority of its zones.
+    fn crowded_group(&self) -> Option<String> {
+        let operator = &self.operator;
+        operator.groups().into_iter().find_map(|group| {
+            let mut voters = operator.hosts_of(group);
+            // After a recovery, a new node can have the id of a destroyed one.
+            voters.retain(|it| !operator.gone.contains(it));
+            let risk = zone_risk(
+                voters
+                    .iter()
+                    .map(|it| operator.cluster.host(*it).zone.as_str()),
+            )?;
+            matches!(risk, ZoneRisk::Crowded { .. }).then(|| format!("group {}: {risk}", group.0))
+        })
+    }
+
+    /// Returns `false` if there is no step.
+    pub(super) fn follow_one_step(&mut self) -> anyhow::Result<bool> {
+        let Some(step) = self.diagnose()?.next_steps.into_iter().next() else {
+            return Ok(false);
+        };
+        if step != NextStep::Wait {
+            self.note(&step.to_string());
+        }
+        match step {
+            NextStep::Wait => {}
+            NextStep::Stop { nodes } => self.stop(&nodes),
+            NextStep::Replace { node, add_in_zone } => {
+                self.ensure_destroyed(node)?;
+                if let Some(zone) = add_in_zone {
+                    self.operator.add_node(&zone)?;
+                    self.operator.pass(Duration::from_secs(1))?;
+                }
+                let replace =
+                    Request::Admin("/admin/members", json!({"action": "replace", "node": node}));
+                if let Err(refusal) = self.operator.ask(self.best_node()?, replace)? {
+                    self.note(&format!("refused: {refusal}"));
+                }
+            }
+            NextStep::Recover {
+                silent,
+                without_data,
+            } => {
+                let mut request = RecoveryRequest {
+                    destroyed: silent,
+                    abandon_groups: without_data,
+                    ..RecoveryRequest::default()
+                };
+                while let Err(refusal) = self.recover(&request) {
+                    // The log of a survivor can name further nodes, which it learns of during the recovery.
+                    let named = destroyed_in(&refusal.to_string());
+                    if named.is_subset(&request.destroyed) {
+                        return Err(refusal);
+                    }
+                    self.note(&format!("refused: {refusal}"));
+                    request.destroyed = named;
+                }
+            }
+            NextStep::AddNodes { .. } => {
+                let cluster = &self.operator.cluster;
+                let is_free =
+                    |zone: &&str| !cluster.hosts.iter().any(|it| it.is_up && it.zone == *zone);
+                self.operator
+                    .add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
+                self.operator.pass(Duration::from_secs(1))?;
+            }
+            NextStep::FreeSpace
+            | NextStep::Restore
+            | NextStep::Separate { .. }
+            | NextStep::UseKey { .. } => {
+                bail!("the advice does not fit: {step}")
+            }
+        }
+        Ok(true)
+    }
+
+    pub(super) fn stop(&mut self, nodes: &BTreeSet<u64>) {
+        for host in self
+            .operator
+            .cluster
+            .hosts_of(&nodes.iter().copied().collect::<Vec<_>>())
+        {
+            self.wipe(host);
+            self.operator.gone.insert(host);
+        }
+    }
+
+    fn ensure_destroyed(&self, node: u64) -> anyhow::Result<()> {
+        let hosts = self.operator.cluster.hosts_of(&[node]);
+        ensure!(
+            hosts.iter().all(|host| self.operator.gone.contains(host)),
+            "n{node} runs, and is said to be silent"
+        );
+        Ok(())
+    }
+
+    fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<()> {
+        (request.destroyed.iter()).try_for_each(|node| self.ensure_destroyed(*node))?;
+        let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
+        let mut plan = self.operator.recovery_plan(node, request)?;
+        self.check_plan(&plan)?;
+        self.take_invariants();
+        // A plan can grow while it is executed, but only by groups that do not work.
+        let replicas = self.operator.cluster.replicas();
+        for group in self.operator.groups() {
+            let mut of_group = replicas.iter().filter(|(_, it)| it.id() == group);
+            if !of_group.any(|(_, it)| it.status().hears_majority == Some(true)) {
+                self.operator.invariants.forget(group);
+            }
+        }
+        drop(replicas);
+        let mut continued_groups = BTreeSet::new();
+        while !plan.is_done() {
+            ensure!(
+                self.operator.now() < end,
+                "the recovery does not end: {plan:?}"
+            );
+            self.note_plan(&plan, request);
+            if plan.continued.iter().any(|it| it.how.is_empty) {
+                // The group begins without the votes of former replicas.
+                self.operator
+                    .emptied
+                    .extend(self.operator.cluster.indexes());
+            }
+            plan = self.operator.recovery_plan(
+                node,
+                &RecoveryRequest {
+                    execute: true,
+                    ..request.clone()
+                },
+            )?;
+            for continued in &plan.continued {
+                continued_groups.insert(GroupId(continued.group));
+                self.ledger
+                    .note_recovery(GroupId(continued.group), continued.how.is_empty);
+            }
+            self.operator.pass(Duration::from_millis(300))?;
+        }
+        self.take_invariants();
+        for group in continued_groups {
+            self.operator.invariants.forget(group);
+        }
+        self.note("the recovery has ended");
+        self.application.restart(&self.operator, node);
+        Ok(())
+    }
+
+    /// Records what the execution of a plan explains from now on.
+    fn note_plan(&mut self, plan: &RecoveryPlan, request: &RecoveryRequest) {
+        let (cluster, recoveries) = (&self.operator.cluster, &mut self.recoveries);
+        let mut known = request.destroyed.clone();
+        for (_, replica) in cluster.replicas() {
+            let members = replica.members().all();
+            if members.iter().any(|it| request.destroyed.contains(it)) {
+                recoveries.shrunk.insert(replica.id());
+            }
+            known.extend(members);
+        }
+        for group in plan.continued.iter().map(|it| GroupId(it.group)) {
+            recoveries.continued.insert(group);
+            if group == GroupId::CLUSTER {
+                let gone = self.operator.gone.iter().map(|it| cluster.host(*it).id);
+                recoveries
+                    .forgotten_ids
+                    .extend(gone.filter(|id| Some(id) > known.last()));
+            }
+        }
+    }
+}
+
+/// The nodes in the command that a refusal advises.
+fn destroyed_in(refusal: &str) -> BTreeSet<u64> {
+    let (_, rest) = refusal.split_once("--destroyed ").unwrap_or_default();
+    let list = rest.split([' ', '`']).next().unwrap_or_default();
+    let ids = list
+        .split(',')
+        .filter_map(|it| it.strip_prefix('n')?.parse().ok());
+    ids.collect()
+}
