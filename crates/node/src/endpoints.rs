@@ -9,12 +9,11 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::header::{ACCEPT, AUTHORIZATION};
-use axum::http::{Method, Request, Response, Uri};
+use axum::http::{Method, Request, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::{get, post};
-use bytes::Bytes;
-use http_body_util::{Either, Full};
+use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
@@ -25,10 +24,9 @@ use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
 use crate::admin::{access_keys, chosen_messages, clock, recovery, reset, scale};
 use crate::api::context::ApiContext;
-use crate::api::forwarding::{self, Forwarding, Unserved};
-use crate::api::handler;
+use crate::api::forwarding::{self, Forwarding};
+use crate::api::handler::{self, ApiResponse};
 use crate::contexts::Contexts;
-use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::http::early_close::CloseGuard;
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::http::refusal::Refusal;
@@ -40,9 +38,6 @@ use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
 use crate::status::{health, node_status, survey};
 use crate::{backup, event_catalog, fault_injection, inspection, membership, regional, setup};
-
-/// Responses of SQS are complete; those of other endpoints may be streamed.
-pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 
 /// All endpoints of the API port.
 pub(crate) struct Endpoints {
@@ -67,12 +62,12 @@ impl Endpoints {
     }
 
     /// Responds to a request.
-    pub(crate) async fn answer(
+    pub(crate) fn answer(
         self: Arc<Self>,
         peer: SocketAddr,
         mut request: Request<Incoming>,
         guard: CloseGuard,
-    ) -> ApiResponse {
+    ) -> impl Future<Output = ApiResponse> + use<> {
         let is_plain_proxy =
             !self.node.config.routers_need_key && regional::caller::is_unsigned(&request);
         let keys = if is_plain_proxy {
@@ -80,68 +75,66 @@ impl Endpoints {
         } else {
             &self.router_keys
         };
-        let caller = match regional::caller::restore(&mut request, peer, keys) {
-            Ok(caller) => caller,
-            Err(error) => return forbidden(&error),
-        };
-        let routed = request.extensions().get::<Routed>().copied();
-        // A router closes a connection only if it has given up the request.
-        let may_be_send = routed.is_none() && !is_own_path(request.uri().path());
-        let mut guard = Some(guard);
-        CloseGuard::keep_if(&mut guard, may_be_send).await;
-        let lease = routed
-            .and_then(|it| it.grant)
-            .map(|it| self.router_leases.renew(it));
-        let (ip, other_services) = (caller.ip().to_canonical(), Forwarding::of(&self.node));
-        if let Some(to) = other_services
-            .as_ref()
-            .filter(|it| forwarding::is_for_other_service(it.to, &request))
-        {
-            return Box::pin(to.forward(ip, request.map(Body::new)))
-                .await
-                .map(Either::Right);
-        }
-        if is_browser_at_root(&request) {
-            return Redirect::to("/console").into_response().map(Either::Right);
-        }
-        if self.node.config.setup.is_for_tests && is_probe_of_root(&request) {
-            *request.uri_mut() = Uri::from_static("/health");
-        }
-        if !is_own_path(request.uri().path()) {
-            // Without the HTTP router, since nearly all requests come here.
-            let faults = self.node.config.faults.as_ref();
-            apply_request_faults(faults).await;
-            let handling = pin!(handler::handle(&self.node, ip, request, guard));
-            let mut answer = match routed {
-                Some(it) => Lease::scope(lease, Resumable::scope(it.receive, handling)).await,
-                None => handling.await,
+        let restored = regional::caller::restore(&mut request, peer, keys);
+        // A block, because the future of an `async fn` would hold the request twice.
+        async move {
+            let caller = match restored {
+                Ok(caller) => caller,
+                Err(error) => return forbidden(&error),
             };
-            if let Some(to) = other_services
-                && let Some(Unserved(request)) = answer.extensions_mut().remove()
-            {
-                return Box::pin(to.forward(ip, request.map(Body::from)))
+            let routed = request.extensions().get::<Routed>().copied();
+            // A router closes a connection only if it has given up the request.
+            let may_be_send = routed.is_none() && !is_own_path(request.uri().path());
+            let mut guard = Some(guard);
+            CloseGuard::keep_if(&mut guard, may_be_send).await;
+            let lease = routed
+                .and_then(|it| it.grant)
+                .map(|it| self.router_leases.renew(it));
+            let ip = caller.ip().to_canonical();
+            if let Some(emulator) = self.reroute_for_tests(&mut request) {
+                return Box::pin(emulator.forward(ip, request.map(Body::new)))
                     .await
                     .map(Either::Right);
             }
-            apply_response_faults(faults).await;
-            return answer.map(|body| Either::Left(Full::new(body)));
+            if is_browser_at_root(&request) {
+                return Redirect::to("/console").into_response().map(Either::Right);
+            }
+            if !is_own_path(request.uri().path()) {
+                // Without the HTTP router, since nearly all requests come here.
+                let handling = pin!(handler::handle(&self.node, ip, request, guard));
+                return match routed {
+                    Some(it) => Lease::scope(lease, Resumable::scope(it.receive, handling)).await,
+                    None => handling.await,
+                };
+            }
+            let node = &self.node;
+            if let Err(error) = node
+                .origin_check
+                .check_host(request.uri(), request.headers())
+            {
+                return forbidden(&error);
+            }
+            let plain_http = node.config.plain_http;
+            if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
+                && let Err(heard) = plain_http.check(caller.ip(), request.extensions())
+            {
+                return forbidden(&heard);
+            }
+            request.extensions_mut().insert(ConnectInfo(caller));
+            let Ok(answer) = Lease::scope(lease, self.own.call(request)).await;
+            answer.map(Either::Right)
         }
-        let node = &self.node;
-        if let Err(error) = node
-            .origin_check
-            .check_host(request.uri(), request.headers())
-        {
-            return forbidden(&error);
+    }
+
+    /// Applies what only servers for tests do: returns the other emulator if the headers show that the request is for it,
+    /// and turns a probe of `/` into one of `/health`.
+    fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
+        let emulator = Forwarding::of(&self.node)
+            .filter(|it| forwarding::is_for_other_service(it.to, request));
+        if emulator.is_none() && self.node.config.setup.is_for_tests && is_probe_of_root(request) {
+            *request.uri_mut() = Uri::from_static("/health");
         }
-        let plain_http = node.config.plain_http;
-        if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
-            && let Err(heard) = plain_http.check(caller.ip(), request.extensions())
-        {
-            return forbidden(&heard);
-        }
-        request.extensions_mut().insert(ConnectInfo(caller));
-        let Ok(answer) = Lease::scope(lease, self.own.call(request)).await;
-        answer.map(Either::Right)
+        emulator
     }
 }
 
@@ -162,6 +155,7 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
     [Method::GET, Method::HEAD].contains(request.method())
         && request.uri() == "/"
         && !request.headers().contains_key(AUTHORIZATION)
+        && !is_browser_at_root(request)
 }
 
 /// Each of these paths is also in the table of `path_permissions`.

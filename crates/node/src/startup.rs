@@ -10,7 +10,8 @@ use futures_util::future::Either;
 use hyper::body::Incoming;
 use tokio::sync::watch;
 
-use crate::endpoints::{ApiResponse, Endpoints};
+use crate::api::handler::ApiResponse;
+use crate::endpoints::Endpoints;
 use crate::http::early_close::CloseGuard;
 use crate::status::health;
 

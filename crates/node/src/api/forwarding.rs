@@ -42,10 +42,6 @@ const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Each item of an object's metadata is a header.
 const MAX_HEADERS: usize = 2048;
 
-/// Takes the place of the response to a request that only its body has shown to be for another service.
-#[derive(Clone, Debug)]
-pub(crate) struct Unserved(pub(crate) Request<Bytes>);
-
 fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
     let mut head = Request::new(Bytes::new());
     head.method_mut().clone_from(request.method());

@@ -2,9 +2,11 @@
 
 use std::net::IpAddr;
 
+use axum::body::Body;
 use axum::http::header::ORIGIN;
 use axum::http::{Method, Request, Response, StatusCode};
 use bytes::Bytes;
+use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
@@ -15,12 +17,13 @@ use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
 use super::execution;
-use super::forwarding::{RESETS_OF_EMULATORS, Unserved};
+use super::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::body_memory::Reservation;
+use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::early_close::CloseGuard;
 use crate::http::origin_check::check_page_is_named;
@@ -34,6 +37,9 @@ const UNKNOWN: &str = "unknown";
 /// The operations whose clients need not wait for the response.
 pub(crate) const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 
+/// Responses of SQS are complete; those of other endpoints may be streamed.
+pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
+
 /// A valid request.
 struct Decoded {
     call: Call,
@@ -42,10 +48,16 @@ struct Decoded {
     kept: Option<Box<KeptRequest>>,
 }
 
+/// A request that only its body has shown to be for another service.
+struct Unserved<'a> {
+    emulator: Forwarding<'a>,
+    request: Request<Bytes>,
+}
+
 /// Why a request is not executed here.
-enum Rejection {
+enum Rejection<'a> {
     Failed(Failure),
-    Unserved(Box<Unserved>),
+    Unserved(Box<Unserved<'a>>),
 }
 
 /// Handles a request to any path that is not the node's own.
@@ -53,8 +65,30 @@ pub(crate) async fn handle(
     node: &ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
+    guard: Option<CloseGuard>,
+) -> ApiResponse {
+    apply_request_faults(node.config.faults.as_ref()).await;
+    let served = serve(node, caller, request, guard).await;
+    match served {
+        Ok(response) => {
+            apply_response_faults(node.config.faults.as_ref()).await;
+            response.map(|body| Either::Left(Full::new(body)))
+        }
+        Err(unserved) => {
+            let Unserved { emulator, request } = *unserved;
+            let forwarded = emulator.forward(caller, request.map(Body::from));
+            Box::pin(forwarded).await.map(Either::Right)
+        }
+    }
+}
+
+/// Responds to a request, and counts it. Fails if the request is for the other emulator.
+async fn serve(
+    node: &ApiContext,
+    caller: IpAddr,
+    request: Request<Incoming>,
     mut guard: Option<CloseGuard>,
-) -> Response<Bytes> {
+) -> Result<Response<Bytes>, Box<Unserved<'_>>> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
     // Only for allowed origins: other pages could not read the response.
@@ -72,7 +106,7 @@ pub(crate) async fn handle(
         && let Some(mut answer) = preflight(&request)
     {
         allow_origin(origin.clone(), answer.headers_mut());
-        return answer;
+        return Ok(answer);
     }
     let (mut queue, mut reserved) = (None, None);
     let (operation, mut response) = match read(node, caller, request, &mut reserved).await {
@@ -90,11 +124,7 @@ pub(crate) async fn handle(
             failure.operation().unwrap_or(UNKNOWN),
             failure.into_response(&request_id),
         ),
-        Err(Rejection::Unserved(unserved)) => {
-            let mut response = Response::default();
-            response.extensions_mut().insert(*unserved);
-            return response;
-        }
+        Err(Rejection::Unserved(unserved)) => return Err(unserved),
     };
     let took = node.world.clock().elapsed().saturating_sub(started);
     let OutcomeCode(outcome) = OutcomeCode::of(&response);
@@ -114,27 +144,24 @@ pub(crate) async fn handle(
     if let Some(origin) = origin {
         allow_origin(origin, response.headers_mut());
     }
-    response.map(|body| node.router.responses.count(body))
+    Ok(response.map(|body| node.router.responses.count(body)))
 }
 
 /// Decodes a request and identifies its caller. The headers are dropped here: thousands of receivers may wait, and do
 /// not need them.
-async fn read(
-    node: &ApiContext,
+async fn read<'a>(
+    node: &'a ApiContext,
     caller: IpAddr,
     request: Request<Incoming>,
     reserved: &mut Option<Reservation>,
-) -> Result<Decoded, Rejection> {
+) -> Result<Decoded, Rejection<'a>> {
     let (head, body) = request.into_parts();
     let mut request = Request::from_parts(head, Bytes::new());
     let identity = identify(node, caller, &mut request, body, reserved).await;
     // A rejected request may not have been read.
-    let may_forward = identity.is_ok()
-        && node
-            .config
-            .other_services
-            .as_ref()
-            .is_some_and(|to| !to.is_only_for_sts || OtherService::is_sts(&request));
+    let emulator = Forwarding::of(node).filter(|it| {
+        identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request))
+    });
     let decoded = identity.and_then(|identity| {
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
@@ -144,8 +171,11 @@ async fn read(
         Ok((call, _)) => call.is_unserved(),
         Err(failure) => failure.is_unserved(&request),
     };
-    if may_forward && is_unserved() {
-        return Err(Rejection::Unserved(Box::new(Unserved(request))));
+    if let Some(emulator) = emulator.filter(|_| is_unserved()) {
+        return Err(Rejection::Unserved(Box::new(Unserved {
+            emulator,
+            request,
+        })));
     }
     if decoded.is_err() && RESETS_OF_EMULATORS.contains(&request.uri().path()) {
         let hint = "a request to the reset path of another emulator has deleted nothing: use POST /admin/reset";
