@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
+use futures_util::future::Either;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
@@ -115,35 +116,52 @@ impl Router {
     }
 
     /// The same for a caller that needs the command afterwards.
-    pub(crate) async fn execute_borrowed(
+    pub(crate) fn execute_borrowed(
         &self,
         command: &Command,
         requester: Option<&Requester>,
+    ) -> impl Future<Output = Result<Reply, Unavailable>> {
+        // Not `async`, because another level of futures would enlarge that of a send.
+        match command {
+            Command::ReceiveMessages {
+                queue,
+                wait_time,
+                max_messages,
+                ..
+            } => Either::Left(self.receive(
+                command,
+                requester,
+                queue,
+                *wait_time,
+                u64::from(*max_messages),
+            )),
+            _ => Either::Right(self.dispatch(command, requester)),
+        }
+    }
+
+    /// Executes a receive within its deadline, once there is memory for its response.
+    async fn receive(
+        &self,
+        command: &Command,
+        requester: Option<&Requester>,
+        queue: &QueueKey,
+        wait_time: Option<Seconds>,
+        max_messages: u64,
     ) -> Result<Reply, Unavailable> {
-        let Command::ReceiveMessages {
-            queue,
-            wait_time,
-            max_messages,
-            ..
-        } = command
-        else {
-            return self.dispatch(command, requester).await;
-        };
-        if Resumable::is_resumed() && self.wait_time(queue, *wait_time) == Some(Seconds(0)) {
+        if Resumable::is_resumed() && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
             return Err(Unavailable::because(
                 "Another node failed during this receive. Messages that it may have received become visible again \
                  after their visibility timeout. Try again.",
             ));
         }
-        let receive = async {
-            let (most, receive) = (u64::from(*max_messages), || {
-                self.dispatch(command, requester)
-            });
-            match self.large_response(queue, most) {
+        let receive = async move {
+            match self.large_response(queue, max_messages) {
                 Some(bytes) => {
-                    Box::pin(self.with_response_memory((queue, most), bytes, receive)).await
+                    let dispatch = move || self.dispatch(command, requester);
+                    Box::pin(self.with_response_memory((queue, max_messages), bytes, dispatch))
+                        .await
                 }
-                None => receive().await,
+                None => self.dispatch(command, requester).await,
             }
         };
         // A receive can take any number of attempts, each with a request timeout of its own.
@@ -153,7 +171,7 @@ impl Router {
                 Ok(Ok(it)) if it.is_fence() => Err(Unavailable::because("This receive has moved to another node.")),
                 reply => reply,
             },
-            () = self.until_overdue(queue, *wait_time) => Err(Unavailable::because(
+            () = self.until_overdue(queue, wait_time) => Err(Unavailable::because(
                 "The receive did not finish within its wait time and the request timeout. Messages that it may have \
                  received become visible again after their visibility timeout. Try again.",
             )),
@@ -271,7 +289,25 @@ impl Router {
     }
 
     /// Executes a command that concerns no other group than this one.
-    pub(crate) async fn execute_single_group(
+    pub(crate) fn execute_single_group(
+        &self,
+        route: &Route,
+        command: &Command,
+        requester: Option<&Requester>,
+    ) -> impl Future<Output = Result<Reply, Unavailable>> {
+        match command {
+            Command::ReceiveMessages { .. } => {
+                Either::Left(self.receive_in_group(route, command, requester))
+            }
+            _ => Either::Right(async move {
+                let routed = RoutedRequest::Execute(command, requester, route.session.begin());
+                self.until_done(route, &routed).await
+            }),
+        }
+    }
+
+    /// Executes a receive in one group: fences its earlier attempts if it was resumed, and waits for messages.
+    async fn receive_in_group(
         &self,
         route: &Route,
         command: &Command,
