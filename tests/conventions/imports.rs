@@ -101,8 +101,11 @@ fn from_root(
 }
 
 fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Module {
-    // Unit tests stand at the end of a file.
-    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or(text);
+    // Inline unit tests stand at the end of a file. The declaration of a file of tests can stand anywhere.
+    let code = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap_or(text);
     let without_comment = |line: &str| line.split("//").next().unwrap_or(line).to_owned();
     let code: Vec<String> = code.lines().map(without_comment).collect();
     let code = code.join("\n");
