@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_WARNINGS: usize = 10;
 
 /// The beginning of the reason for an unknown verdict, if no fault has hit anything.
-pub(crate) const NO_FAULT: &str = "no fault happened";
+const NO_FAULT: &str = "no fault happened";
 
 /// The faults of a run, by their numbers in the plan.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use zonemq_plot::{Chart, Spread, escaped, picture};
 
 use crate::expectation::Expectation;
-use crate::fault_hits::NO_FAULT;
 use crate::figures::{self, Figure, of_zones, rounded, shown};
 use crate::html::{self, Table};
 use crate::measurements::Measurements;
@@ -69,7 +68,7 @@ pub struct SweepRun {
 impl SweepRun {
     /// Whether its figures are those of a cluster without the faults that were asked for.
     fn has_missed_its_faults(&self) -> bool {
-        matches!(&self.verdict, Verdict::Unknown { reason } if reason.starts_with(NO_FAULT))
+        matches!(self.verdict, Verdict::Unknown { missed_faults, .. } if missed_faults)
     }
 
     /// The keys of the figures that are not within their limits.

@@ -147,12 +147,31 @@ pub enum Verdict {
     Unknown {
         /// The reason.
         reason: String,
+        /// Whether that is because no fault has hit anything.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        missed_faults: bool,
     },
     /// The clients were those of an application, whose requests the judge does not see.
     NotJudged,
 }
 
 impl Verdict {
+    /// The verdict of a run that cannot be judged.
+    pub fn unknown(reason: String) -> Verdict {
+        Verdict::Unknown {
+            reason,
+            missed_faults: false,
+        }
+    }
+
+    /// The verdict of a run whose faults have all missed.
+    pub fn untested(reason: String) -> Verdict {
+        Verdict::Unknown {
+            reason,
+            missed_faults: true,
+        }
+    }
+
     /// The exit code of a command with this verdict.
     pub fn exit_code(&self) -> u8 {
         match self {

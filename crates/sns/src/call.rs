@@ -11,7 +11,7 @@ use zonemq_sqs::shared::{called_by, parameters, write_text};
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
 use crate::answer::ResponseEncoder;
-use crate::error::{Error, Kind, refused};
+use crate::error::{Error, HasOtherAttributes, Kind, refused};
 use crate::operation::Operation;
 use crate::parameters::Parameters;
 use crate::{permissions, publish, subscriptions, topics};
@@ -240,7 +240,11 @@ fn refuse(error: &Error, request_id: &str) -> Response<Bytes> {
     xml.push_str("</Error>");
     write_text(&mut xml, "RequestId", request_id);
     xml.push_str("</ErrorResponse>");
-    respond(status, error.code(), xml, request_id)
+    let mut response = respond(status, error.code(), xml, request_id);
+    if error.kind == Kind::HasOtherAttributes {
+        response.extensions_mut().insert(HasOtherAttributes);
+    }
+    response
 }
 
 fn respond(

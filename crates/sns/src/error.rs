@@ -9,8 +9,9 @@ use zonemq_queue::topics::command::TopicError;
 
 use crate::operation::Operation;
 
-/// The end of the message if a topic or subscription exists with other attributes. SNS has no code for that.
-pub const HAS_OTHER_ATTRIBUTES: &str = "already exists with different attributes";
+/// Among the extensions of a response if a topic or subscription exists with other attributes. SNS has no code for that.
+#[derive(Clone, Copy, Debug)]
+pub struct HasOtherAttributes;
 
 /// An error with its code and message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +28,7 @@ pub(crate) enum Kind {
     BatchEntryIdsNotDistinct,
     BatchRequestTooLong,
     EmptyBatchRequest,
+    HasOtherAttributes,
     IncompleteSignature,
     InternalError,
     InvalidAction,
@@ -59,6 +61,14 @@ impl Error {
         Error::new(Kind::InvalidParameter, format!("Invalid parameter: {what}"))
     }
 
+    fn other_attributes(of: &str) -> Error {
+        let why = format!("Attributes Reason: {of} already exists with different attributes");
+        Error {
+            kind: Kind::HasOtherAttributes,
+            ..Error::invalid(why)
+        }
+    }
+
     /// A required member is missing. `path` is its name in AWS's model, which begins in lower case.
     pub(crate) fn missing(path: &str) -> Error {
         let message = format!(
@@ -83,7 +93,7 @@ impl Error {
             Kind::InvalidAction => "InvalidAction",
             Kind::InvalidBatchEntryId => "InvalidBatchEntryId",
             Kind::InvalidClientTokenId => "InvalidClientTokenId",
-            Kind::InvalidParameter => "InvalidParameter",
+            Kind::InvalidParameter | Kind::HasOtherAttributes => "InvalidParameter",
             Kind::KmsDisabled => "KMSDisabled",
             Kind::KmsNotFound => "KMSNotFound",
             Kind::MissingAuthenticationToken => "MissingAuthenticationToken",
@@ -162,18 +172,14 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
             Error::new(Kind::ResourceNotFound, "Resource does not exist")
         }
         TopicError::DoesNotExist => Error::new(Kind::NotFound, "Topic does not exist"),
-        TopicError::HasOtherAttributes => {
-            Error::invalid(format!("Attributes Reason: Topic {HAS_OTHER_ATTRIBUTES}"))
-        }
+        TopicError::HasOtherAttributes => Error::other_attributes("Topic"),
         TopicError::HasOtherTags => {
             Error::invalid("Tags Reason: Topic already exists with different tags")
         }
         TopicError::SubscriptionDoesNotExist => {
             Error::new(Kind::NotFound, "Subscription does not exist")
         }
-        TopicError::SubscriptionExists => Error::invalid(format!(
-            "Attributes Reason: Subscription {HAS_OTHER_ATTRIBUTES}"
-        )),
+        TopicError::SubscriptionExists => Error::other_attributes("Subscription"),
         TopicError::FilterPolicyIsInvalid { why } => Error::invalid(filter_policy(&why)),
         TopicError::TooManyTopics => Error::new(
             Kind::TopicLimitExceeded,

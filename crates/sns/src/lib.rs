@@ -28,5 +28,5 @@ pub use call::{Call, Failure, decode, is_asked, needs_no_topic};
 pub use contract::{ContractViolation, Contracts};
 pub use delivery_policy::DeliveryPolicy;
 pub use endpoint_url::{EndpointUrl, without_password};
-pub use error::HAS_OTHER_ATTRIBUTES;
+pub use error::HasOtherAttributes;
 pub use operation::Operation;

@@ -17,7 +17,7 @@ pub fn verdict(judged: Judged, mut violations: Vec<Violation>) -> (Verdict, Stri
             (counts.to_string(), counts.lost)
         }
         Judged::Unknown(reason) if violations.is_empty() => {
-            return (Verdict::Unknown { reason }, String::new(), 0);
+            return (Verdict::unknown(reason), String::new(), 0);
         }
         Judged::Unknown(_) => (String::new(), 0),
     };

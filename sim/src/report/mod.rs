@@ -74,7 +74,7 @@ pub(crate) fn print(
     let title = case.title();
     match &finished.verdict {
         Verdict::Pass | Verdict::NotJudged => println!("pass: {title}"),
-        Verdict::Unknown { reason } => {
+        Verdict::Unknown { reason, .. } => {
             println!("unknown: {title}: {reason}");
         }
         Verdict::Violation { violations } => {

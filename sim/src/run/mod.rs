@@ -161,7 +161,7 @@ pub(crate) fn run(
     let origin = run.cluster.now();
     let (verdict, summary, lost) = run.drive(origin + busy, scenario.run.surprises)?;
     let verdict = match (verdict, run.injector.hits.why_untested()) {
-        (Verdict::Pass, Some(reason)) if wants_faults => Verdict::Unknown { reason },
+        (Verdict::Pass, Some(reason)) if wants_faults => Verdict::untested(reason),
         (verdict, _) => verdict,
     };
     let mut warnings = run.injector.hits.warnings();
@@ -390,7 +390,7 @@ impl Run {
         if lost * 2 >= self.cluster.hosts.len() && self.injector.violations.is_empty() {
             let reason =
                 format!("{lost} nodes refuse their damaged data: there is no majority left");
-            return Ok((Verdict::Unknown { reason }, String::new(), 0));
+            return Ok((Verdict::unknown(reason), String::new(), 0));
         }
         let mut violations: Vec<String> = Vec::new();
         if !self.wait_until_settled()? {

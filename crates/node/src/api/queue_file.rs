@@ -13,6 +13,7 @@ use zonemq_queue::command::{Command, Cooldown, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::endpoint::Scheme;
+use zonemq_sns::HasOtherAttributes;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
 
@@ -48,16 +49,13 @@ pub(crate) enum ApplyError {
 struct Refusal {
     code: &'static str,
     message: String,
+    is_for_other_attributes: bool,
 }
 
 impl Refusal {
     fn of(self, what: String) -> ApplyError {
         let why = self.message;
         ApplyError::Refused { what, why }
-    }
-
-    fn is_for_other_attributes(&self) -> bool {
-        self.message.ends_with(zonemq_sns::HAS_OTHER_ATTRIBUTES)
     }
 }
 
@@ -205,7 +203,7 @@ async fn apply_topic(
     };
     let arn = arn_of_topic(&key);
     let created = match sns(node, "CreateTopic", &[("Name", name)], &topic.attributes).await {
-        Err(refusal) if refusal.is_for_other_attributes() => {
+        Err(refusal) if refusal.is_for_other_attributes => {
             let mut attributes = topic.attributes.clone();
             attributes.remove("FifoTopic");
             set_each(node, "SetTopicAttributes", ("TopicArn", &arn), &attributes).await
@@ -239,7 +237,7 @@ async fn subscribe(
         ("ReturnSubscriptionArn", "true"),
     ];
     match sns(node, "Subscribe", &input, attributes).await {
-        Err(refusal) if refusal.is_for_other_attributes() => {
+        Err(refusal) if refusal.is_for_other_attributes => {
             let existing = sns(node, "Subscribe", &input, &Attributes::new()).await?;
             let arn = element(&existing, "SubscriptionArn").unwrap_or_default();
             let subscription = ("SubscriptionArn", arn.as_str());
@@ -262,6 +260,7 @@ async fn confirm_endpoints(
     let stored = subscribers(node, key).await.map_err(|why| Refusal {
         code: "",
         message: why.to_string(),
+        is_for_other_attributes: false,
     })?;
     for endpoint in stored.into_iter().filter_map(|it| it.http_endpoint) {
         if topic.subscribers.contains_key(&endpoint.url) && !endpoint.confirmation.is_given() {
@@ -408,6 +407,7 @@ async fn call(
     Err(Refusal {
         code: OutcomeCode::of(&response).0,
         message: message.unwrap_or(body),
+        is_for_other_attributes: response.extensions().get::<HasOtherAttributes>().is_some(),
     })
 }
 

@@ -225,7 +225,7 @@ fn availability_counts_late_and_unacknowledged_sends_against_their_zone() {
 fn a_sweep_leaves_out_the_figures_of_a_run_whose_faults_hit_nothing() {
     let mut sweep = sweep(&["zones"], &[(&["2"], 4), (&["3"], 9)]);
     let reason = FaultHits::default().why_untested().expect("no hit");
-    sweep.runs[0].verdict = Verdict::Unknown { reason };
+    sweep.runs[0].verdict = Verdict::untested(reason);
     let medians: Vec<String> = sweep
         .table()
         .rows

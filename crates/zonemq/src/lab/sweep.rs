@@ -227,7 +227,8 @@ fn accept_baseline(run: &mut Timeline, set: &[Variation], variant: &Variant) {
         .any(|(it, value)| it.key().contains("lasts") && is_zero(value))
     {
         run.warnings.retain(|it| !it.ends_with(NO_DURATION));
-        if matches!(&run.verdict, Verdict::Unknown { reason } if reason.ends_with(NO_DURATION)) {
+        if matches!(&run.verdict, Verdict::Unknown { reason, .. } if reason.ends_with(NO_DURATION))
+        {
             run.verdict = Verdict::Pass;
         }
     }

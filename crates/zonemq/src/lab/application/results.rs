@@ -32,8 +32,7 @@ pub(super) fn timeline(
     let mut calls = std::mem::take(&mut requests.calls);
     calls.sort_by_key(|it| it.from);
     let ended = FinishedRun {
-        verdict: (account.why_untested())
-            .map_or(Verdict::NotJudged, |reason| Verdict::Unknown { reason }),
+        verdict: (account.why_untested()).map_or(Verdict::NotJudged, Verdict::untested),
         summary: String::new(),
         lost: None,
         calls,
@@ -110,7 +109,7 @@ pub(super) fn publish(
     if timeline.expectations.is_empty() {
         return Ok(0);
     }
-    if let Verdict::Unknown { reason } = &timeline.verdict {
+    if let Verdict::Unknown { reason, .. } = &timeline.verdict {
         print_line!("unknown: {reason}, so the expectations prove nothing");
     }
     Ok(timeline.exit_code())

@@ -37,8 +37,8 @@ use zonemq_history::judge;
 use zonemq_report::{Timeline, Verdict, Violation};
 use zonemq_scenario::{BUNDLED, ClientAddress, FOR_USERS, Scenario};
 use zonemq_workload::{
-    NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Stopwatch, calls, expectations, unmeasurable,
-    verdict,
+    NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Seeded, Stopwatch, calls, expectations,
+    unmeasurable, verdict,
 };
 use zonemq_world::{Random, World, real::RealWorld};
 
@@ -227,6 +227,9 @@ fn scenario(args: &RunArgs) -> Result<Scenario, Failure> {
         )));
     }
     let (_, mut scenario) = load(args.name())?;
+    scenario
+        .cluster
+        .draw_switches(&mut Seeded::new(args.seed(), "switches"));
     if let Some(seconds) = args.seconds() {
         let wanted = Duration::try_from_secs_f64(seconds);
         scenario.run.seconds =
@@ -286,7 +289,7 @@ async fn play(
     let (verdict, summary, lost) = verdict(judge(&history), violations);
     let verdict = match faults.hits.why_untested() {
         Some(reason) if verdict == Verdict::Pass && scenario.has_faults() => {
-            Verdict::Unknown { reason }
+            Verdict::untested(reason)
         }
         _ => verdict,
     };

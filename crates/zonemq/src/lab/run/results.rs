@@ -73,7 +73,7 @@ fn print_text(args: &RunArgs, timeline: &Timeline) {
             }
             print_line!("{} guarantees broken: {summary}", violations.len());
         }
-        Verdict::Unknown { reason } => print_line!("unknown: {reason}"),
+        Verdict::Unknown { reason, .. } => print_line!("unknown: {reason}"),
     }
     for expectation in &timeline.expectations {
         print_line!("{}", expectation.line());
@@ -92,7 +92,7 @@ pub(in crate::lab) fn json(
     let (reason, violations) = match &timeline.verdict {
         Verdict::Pass | Verdict::NotJudged => (None, &[][..]),
         Verdict::Violation { violations } => (None, violations.as_slice()),
-        Verdict::Unknown { reason } => (Some(reason.as_str()), &[][..]),
+        Verdict::Unknown { reason, .. } => (Some(reason.as_str()), &[][..]),
     };
     let faults = all.iter().map(|step| Fault {
         number: step.number,
