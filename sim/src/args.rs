@@ -234,6 +234,10 @@ pub(crate) struct GroupCheckArgs {
 pub(crate) enum GroupCheck {
     /// After the loss of a majority, each published message still reaches a queue of another group once
     Recovery,
+    /// A recovery ends although another node is silent for a moment
+    SilentDuringRecovery,
+    /// A recovery whose source loses its disk deletes no folder with the last copy of a group
+    SourceLostDuringRecovery,
     /// A group with few messages does not keep the log of a busy one
     QuietGroup,
     /// After nodes are destroyed, the diagnosis is true, and following it makes the cluster whole

@@ -16,7 +16,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-keys", &[]),
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
-    ("zonemq-test", &[]),
+    ("zonemq-test", &["zonemq-operator"]),
     ("zonemq-world", &["zonemq-faults"]),
     ("zonemq-faults", &[]),
     ("zonemq-filter", &[]),
@@ -73,6 +73,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-queue",
         ],
     ),
+    ("zonemq-operator", &["zonemq-admin", "zonemq-bug-injection"]),
     (
         "zonemq-console",
         &[
@@ -100,6 +101,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-history",
             "zonemq-keys",
             "zonemq-lessons",
+            "zonemq-operator",
             "zonemq-report",
             "zonemq-scenario",
             "zonemq-signature",
@@ -119,6 +121,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-keys",
             "zonemq-lessons",
             "zonemq-node",
+            "zonemq-operator",
             "zonemq-policy",
             "zonemq-recording",
             "zonemq-report",
@@ -139,6 +142,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-keys",
             "zonemq-lessons",
             "zonemq-node",
+            "zonemq-operator",
             "zonemq-bug-injection",
             "zonemq-queue",
             "zonemq-raft",
@@ -164,7 +168,7 @@ const TEST_SUPPORT: [&str; 2] = ["zonemq-test", "zonemq-tests"];
 const WIRE_SAMPLES: &str = "zonemq-wire-samples";
 
 /// Crates that are functions over data: no runtime, no socket, no randomness, no logging.
-const PURE: [&str; 16] = [
+const PURE: [&str; 17] = [
     "zonemq-cloudwatch",
     "zonemq-admin",
     "zonemq-faults",
@@ -174,6 +178,7 @@ const PURE: [&str; 16] = [
     "zonemq-history",
     "zonemq-keys",
     "zonemq-lessons",
+    "zonemq-operator",
     "zonemq-policy",
     "zonemq-queue",
     "zonemq-report",

@@ -1,8 +1,10 @@
-//! What operators see of a cluster: the responses of the admin API, the diagnosis that follows from them, and the
-//! predicted impact of faults. The server, the console and the command line share all of it.
+//! What operators see of a cluster: the requests and responses of the admin API, the diagnosis that follows from them,
+//! and the predicted impact of faults. The server, the console and the command line share all of it.
 
 pub mod diagnosis;
 pub mod memory;
 pub mod messages;
 pub mod prediction;
+pub mod refusals;
+pub mod requests;
 pub mod responses;

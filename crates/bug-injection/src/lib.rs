@@ -183,6 +183,10 @@ bugs! {
     SuccessorRunsTwice = "successor-runs-twice",
     /// A recovery continues from any replica of a group, not from the one with the longest log.
     RecoveredFromShorterLog = "recovered-from-shorter-log",
+    /// A recovery deletes the folders of all nodes that a plan was to remove, although they have stayed members.
+    RecoveryDeletesLastCopy = "recovery-deletes-last-copy",
+    /// An accepted recovery ends at the first refusal, although a node is only silent for a moment.
+    RecoveryStopsHalfway = "recovery-stops-halfway",
     /// A restored data folder calls the addresses that it has stored, where the original cluster may run.
     RestoredFolderCallsOriginal = "restored-folder-calls-original",
     /// A node that has learned of its removal does not write that down.

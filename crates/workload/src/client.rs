@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use zonemq_keys::AccessKey;
+use zonemq_operator::AdminRequest;
 use zonemq_signature::{Signature, UnixSeconds};
 use zonemq_world::Network;
 
@@ -155,14 +156,15 @@ impl<N: Network> Client<N> {
         self.exchange(To::Operation(operation), input, within).await
     }
 
-    /// Calls a path of the operator API and waits for the result.
-    pub async fn post(
+    /// Advances the queue time and waits for the result.
+    pub async fn advance_clock(
         &mut self,
-        path: &str,
-        input: &Value,
+        millis: u64,
         within: Duration,
     ) -> Result<Value, CallError> {
-        self.exchange(To::Path(path), input, within).await
+        let AdminRequest { path, json, .. } = AdminRequest::advance_clock(millis);
+        self.exchange(To::Path(&path), &json.unwrap_or_default(), within)
+            .await
     }
 
     /// Calls an SNS operation and waits for the result, which is XML.

@@ -415,12 +415,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             return;
         }
         let call = self.recorder.invoke(&self.name, operation);
-        let input = json!({ "millis": millis });
-        match self
-            .client
-            .post("/admin/clock/advance", &input, CALL_TIMEOUT)
-            .await
-        {
+        match self.client.advance_clock(millis, CALL_TIMEOUT).await {
             Ok(_) => self.recorder.ok(call, Outcome::Done),
             Err(CallError::Failed(why)) => self.recorder.failed(call, why),
             Err(CallError::Unknown(why)) => self.recorder.unknown(call, why),

@@ -1,6 +1,7 @@
 //! A simulated cluster: it runs the real node on each host, and starts and stops hosts.
 
 pub(crate) mod addresses;
+pub(crate) mod admin_client;
 mod beside;
 pub(crate) mod builds;
 pub(crate) mod joining;

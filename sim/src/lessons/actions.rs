@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use zonemq_admin::requests::MemberChange;
 use zonemq_bug_injection::are_election_timers_stopped;
 use zonemq_lessons::{Action, Check, Control, EntryNode, FaultStep, Step, Timing};
 use zonemq_scenario::{Kind, Links, Target};
@@ -83,7 +83,7 @@ impl LessonRunner {
                 let Some(old) = self.followers().into_iter().find(|id| *id != 1) else {
                     return Ok(Done::Not("no node can be replaced now.".to_owned()));
                 };
-                return self.change_members(old, json!({ "action": "replace", "node": old }));
+                return self.change_members(old, MemberChange::Replace { node: old });
             }
             _ => true,
         };
@@ -129,7 +129,11 @@ impl LessonRunner {
     }
 
     /// Asks the leader for a change after which this node leaves.
-    pub(super) fn change_members(&mut self, leaving: u64, change: Value) -> anyhow::Result<Done> {
+    pub(super) fn change_members(
+        &mut self,
+        leaving: u64,
+        change: MemberChange,
+    ) -> anyhow::Result<Done> {
         let Some(leader) = self.cluster.leader() else {
             return Ok(Done::Not(
                 "only a leader changes the members, and there is none.".to_owned(),

@@ -4,14 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
+use zonemq_admin::requests::MemberChange;
 use zonemq_lessons::{Action, ClientNotes, Queue};
+use zonemq_operator::AdminRequest;
 use zonemq_workload::{CallError, Contacts, LessonClient, Names, Recorder, Stopwatch};
 
 use crate::cluster::Cluster;
-use crate::cluster::joining::request_change;
+use crate::cluster::admin_client;
 use crate::world::{self, SimNetwork};
 
 /// Longer than a node tries to reach a majority.
@@ -23,7 +24,7 @@ pub(super) enum Task {
     Create(Vec<Queue>, SocketAddr),
     Perform(Action, Contacts),
     /// A request of the operator for a membership change.
-    Change(SocketAddr, Value),
+    Change(SocketAddr, MemberChange),
     Drain(Contacts),
 }
 
@@ -53,8 +54,9 @@ pub(super) fn start(
                 Task::Perform(act, contacts) => client.perform(&act, contacts).await,
                 Task::Drain(contacts) => client.drain(contacts).await,
                 Task::Change(at, change) => {
+                    let request = AdminRequest::change_members(&change);
                     let changed =
-                        timeout(CHANGE_WITHIN, request_change(&network, at, &change)).await;
+                        timeout(CHANGE_WITHIN, admin_client::send(&network, at, &request)).await;
                     changed
                         .unwrap_or_else(|_| Err(anyhow!("the leader does not answer")))
                         .map(drop)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use zonemq_admin::requests::MemberChange;
 use zonemq_bug_injection::{are_election_timers_stopped, set_election_timers_stopped};
 use zonemq_lessons::{Control, HeldLink};
 use zonemq_raft::RaftMessage;
@@ -310,7 +310,7 @@ impl LessonRunner {
             return Ok(Done::no_target());
         };
         if let refused @ Done::Not(_) =
-            self.change_members(id, json!({ "action": "remove", "node": id }))?
+            self.change_members(id, MemberChange::Remove { node: id })?
         {
             return Ok(refused);
         }

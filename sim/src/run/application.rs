@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::watch;
+use zonemq_admin::requests::KeyChange;
 use zonemq_keys::{AccessKey, Sealer, Secret};
+use zonemq_operator::AdminRequest;
 use zonemq_scenario::{Application, Feature};
 use zonemq_workload::{ClientPool, Credentials, GUEST_ACCOUNT, Job};
 
@@ -81,13 +82,14 @@ pub(crate) fn tasks(
     if let Some(Credentials { key, .. }) = guest {
         let sealer = Sealer::of_cluster(&signatures::cluster_key());
         let secret = sealer.seal(&key.id, key.secret.expose().as_bytes(), [0; 12]);
-        let input = json!({"action": "create", "id": key.id, "user": "guest", "account": GUEST_ACCOUNT, "sealed_secret": secret});
-        let creating = workload::operate(
-            cluster,
-            "/admin/keys".to_owned(),
-            input,
-            SimRandom::new(seed, "guest"),
-        );
+        let create = AdminRequest::change_key(&KeyChange::Create {
+            id: key.id,
+            user: "guest".to_owned(),
+            account: GUEST_ACCOUNT.to_owned(),
+            sealed_secret: secret,
+            policy: None,
+        });
+        let creating = workload::operate(cluster, create, SimRandom::new(seed, "guest"));
         operators.push(workload::at_most(busy, async move {
             creating.await;
             key_created.send_replace(true);

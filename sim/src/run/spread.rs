@@ -7,6 +7,7 @@ use rand::Rng;
 use serde_json::json;
 use tokio::time::sleep;
 use zonemq_history::event::{Operation, Outcome};
+use zonemq_operator::AdminRequest;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
@@ -31,8 +32,8 @@ pub(crate) fn at_a_random_moment(
     random: &SimRandom,
     latest: Duration,
 ) -> impl Future<Output = ()> + use<> {
-    let path = format!("/admin/queues/{queue}/spread");
-    let request = workload::operate(cluster, path, json!({}), random.clone());
+    let request = AdminRequest::spread(queue, None, None);
+    let request = workload::operate(cluster, request, random.clone());
     let (recorder, coverage) = (recorder.clone(), cluster.coverage.clone());
     let (pause, queue) = (up_to(latest, random), queue.to_owned());
     async move {

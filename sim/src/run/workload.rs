@@ -5,15 +5,15 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use rand::seq::IndexedRandom;
-use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use zonemq_history::event::{Event, EventKind};
+use zonemq_operator::AdminRequest;
 use zonemq_scenario::Load;
 use zonemq_workload::{ClientConfig, ClientPool, Names, Recorder, Stopwatch};
 
 use crate::case::Calls;
-use crate::cluster::joining::post_as_operator;
+use crate::cluster::admin_client;
 use crate::cluster::software::REQUEST_TIMEOUT;
 use crate::cluster::{ClientHost, Cluster};
 use crate::invariants::pressure;
@@ -111,15 +111,14 @@ pub(crate) fn at_most(time: Duration, work: impl Future<Output = ()> + Send + 's
 /// Repeats a request of an operator at any node until one accepts it.
 pub(crate) fn operate(
     cluster: &Cluster,
-    path: String,
-    input: Value,
+    request: AdminRequest,
     random: SimRandom,
 ) -> impl Future<Output = ()> + use<> {
     let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
     let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
     async move {
         while let Some(node) = random.draw(|rng| nodes.choose(rng).copied()) {
-            let asked = post_as_operator(&network, node, &path, &input);
+            let asked = admin_client::send(&network, node, &request);
             if matches!(timeout(REQUEST_TIMEOUT, asked).await, Ok(Ok(_))) {
                 return;
             }

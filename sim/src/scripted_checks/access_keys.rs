@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use zonemq_admin::requests::KeyChange;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_keys::{AccessKey, Sealer, Secret};
+use zonemq_operator::AdminRequest;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};
 use zonemq_workload::Credentials;
@@ -18,7 +20,6 @@ use crate::script::Scripted;
 
 const GROUP: GroupId = GroupId(1);
 const KEY: &str = "USERKEY";
-const KEYS: &str = "/admin/keys";
 
 /// An access key is deleted while one node of a queue group is down. Then the cluster's own group loses its majority,
 /// and the nodes of the queue group are restarted. The group must go on serving, and the key must stay deleted.
@@ -44,11 +45,8 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.pass(Duration::from_secs(2))?;
 
     operator.cluster.crash(away, Crash::Process);
-    operator.retry_until_ok(
-        operator.contact,
-        KEYS,
-        &json!({"action": "delete", "id": KEY}),
-    )?;
+    let delete = AdminRequest::change_key(&KeyChange::Delete { id: KEY.to_owned() });
+    operator.retry_until_ok(operator.contact, &delete)?;
     operator.pass(Duration::from_secs(1))?;
     for host in operator.cluster.indexes() {
         operator.cluster.crash(host, Crash::Process);
@@ -103,9 +101,9 @@ fn create(operator: &mut Operator) -> anyhow::Result<()> {
 
 fn enable(operator: &mut Operator) -> anyhow::Result<()> {
     let user = create_key(operator)?;
-    change_key(operator, "disable")?;
+    change_key(operator, &KeyChange::Disable { id: KEY.to_owned() })?;
     let (group, _) = cut_between_leaders(operator)?;
-    change_key(operator, "enable")?;
+    change_key(operator, &KeyChange::Enable { id: KEY.to_owned() })?;
     ensure!(
         accepted_by(operator, &user, group)? == 3,
         "an enabled key is refused"
@@ -116,7 +114,7 @@ fn enable(operator: &mut Operator) -> anyhow::Result<()> {
 fn delete(operator: &mut Operator) -> anyhow::Result<()> {
     let user = create_key(operator)?;
     let (group, _) = cut_between_leaders(operator)?;
-    change_key(operator, "delete")?;
+    change_key(operator, &KeyChange::Delete { id: KEY.to_owned() })?;
     ensure!(
         accepted_by(operator, &user, group)? == 0,
         "a deleted key is accepted"
@@ -173,14 +171,20 @@ fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
         secret: Secret::new("secret".to_owned()),
     };
     let sealed = Sealer::of_cluster(&cluster_key()).seal(KEY, b"secret", [0; 12]);
-    let create = json!({"action": "create", "id": KEY, "user": "u", "account": "000000000000", "sealed_secret": sealed});
-    operator.retry_until_ok(operator.contact, KEYS, &create)?;
+    let create = AdminRequest::change_key(&KeyChange::Create {
+        id: KEY.to_owned(),
+        user: "u".to_owned(),
+        account: "000000000000".to_owned(),
+        sealed_secret: sealed,
+        policy: None,
+    });
+    operator.retry_until_ok(operator.contact, &create)?;
     let root = operator.credentials.clone().context("clients sign")?;
     Ok(Credentials { key, ..root })
 }
 
-fn change_key(operator: &mut Operator, action: &str) -> anyhow::Result<()> {
-    let change = Request::Admin(KEYS, json!({"action": action, "id": KEY}));
+fn change_key(operator: &mut Operator, change: &KeyChange) -> anyhow::Result<()> {
+    let change = Request::Admin(AdminRequest::change_key(change));
     operator.ask(operator.contact, change)?.map(drop)
 }
 

@@ -7,12 +7,14 @@ mod bad_link;
 mod bursts;
 mod dead_letter_poll;
 mod deposed_leader;
+mod disturbed_recovery;
 mod interrupted_copy;
 mod operator;
 mod outage;
 mod queue_time;
 mod quiet_group;
 mod recovery;
+mod recovery_session;
 mod regional;
 mod round_trips;
 mod slow_transfer;
@@ -70,6 +72,8 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
     run::watch_panics();
     let mut violations = match args.check {
         GroupCheck::Recovery => recovery::check(args.seed)?,
+        GroupCheck::SilentDuringRecovery => disturbed_recovery::check_silent_node(args.seed)?,
+        GroupCheck::SourceLostDuringRecovery => disturbed_recovery::check_lost_source(args.seed)?,
         GroupCheck::QuietGroup => quiet_group::check(args.seed)?,
         GroupCheck::Outage => outage::check(args.seed)?,
         GroupCheck::Backup => outage::check_backups(args.seed)?,

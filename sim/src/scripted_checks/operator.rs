@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use zonemq_admin::diagnosis::{RecoveryPlan, RecoveryRequest};
 use zonemq_faults::LinkRule;
+use zonemq_operator::AdminRequest;
 use zonemq_queue::directory::Directory;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::spread::Spread;
@@ -20,8 +21,9 @@ use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Client, Credentials, Names};
 use zonemq_world::World;
 
+use crate::cluster::admin_client::{download_backup, send};
 use crate::cluster::builds::Builds;
-use crate::cluster::joining::{JoinRequest, download_backup, post_as_operator, send_as_operator};
+use crate::cluster::joining::JoinRequest;
 use crate::cluster::software::{Cause, Layout};
 use crate::cluster::{Cluster, Crash, HostIndex};
 use crate::invariants::Invariants;
@@ -38,11 +40,8 @@ const STEPS_BETWEEN_CHECKS: u128 = 20;
 pub(super) enum Request {
     Sqs(&'static str, Value),
     Sns(String),
-    Admin(&'static str, Value),
-    /// Spreads this queue.
-    Spread(String),
-    /// The body of the response, as text.
-    Get(&'static str),
+    /// Its result is the body of the response, as text.
+    Admin(AdminRequest),
     /// Sends the bytes of a backup here.
     Backup(oneshot::Sender<Vec<u8>>),
 }
@@ -332,7 +331,10 @@ impl Operator {
 
     /// Gives a queue a partition in each group. It must succeed.
     pub(super) fn spread(&mut self, queue: &str) -> anyhow::Result<()> {
-        let response = self.ask(self.contact, Request::Spread(queue.to_owned()))?;
+        let response = self.ask(
+            self.contact,
+            Request::Admin(AdminRequest::spread(queue, None, None)),
+        )?;
         response.map(drop).context("spread")
     }
 
@@ -375,32 +377,30 @@ impl Operator {
 
     /// Advances the clock of the queues.
     pub(super) fn advance_clock(&mut self, seconds: u64) -> anyhow::Result<()> {
-        let input = json!({"millis": seconds * 1000});
-        self.retry_until_ok(self.contact, "/admin/clock/advance", &input)
+        self.retry_until_ok(self.contact, &AdminRequest::advance_clock(seconds * 1000))
     }
 
     /// Repeats a request of the operator until the node accepts it.
     pub(super) fn retry_until_ok(
         &mut self,
         node: HostIndex,
-        path: &'static str,
-        input: &Value,
+        request: &AdminRequest,
     ) -> anyhow::Result<()> {
         let end = self.cluster.now() + TIMEOUT;
-        while let Err(refusal) = self.ask(node, Request::Admin(path, input.clone()))? {
-            ensure!(self.cluster.now() < end, "{path}: {refusal}");
+        while let Err(refusal) = self.ask(node, Request::Admin(request.clone()))? {
+            ensure!(self.cluster.now() < end, "{}: {refusal}", request.path);
             self.pass(Duration::from_millis(200))?;
         }
         Ok(())
     }
 
-    /// The plan of a recovery, which the node also executes if the request says so.
+    /// The plan of a recovery, of which the node also takes one step if the request says so.
     pub(super) fn recovery_plan(
         &mut self,
         node: HostIndex,
         request: &RecoveryRequest,
     ) -> anyhow::Result<RecoveryPlan> {
-        let response = self.ask(node, Request::Admin("/admin/recovery", json!(request)))??;
+        let response = self.ask(node, Request::Admin(AdminRequest::recovery(request)))??;
         Ok(serde_json::from_str(
             response.as_str().context("a response is text")?,
         )?)
@@ -465,23 +465,12 @@ async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) 
             Ok(match request {
                 Request::Sqs(action, input) => client.call(action, &input, TIMEOUT).await?,
                 Request::Sns(form) => client.ask_topics(&form, TIMEOUT).await?.into(),
-                Request::Admin(path, input) => {
-                    post_as_operator(&network, node, path, &input).await?.into()
-                }
-                Request::Spread(queue) => {
-                    let path = format!("/admin/queues/{queue}/spread");
-                    post_as_operator(&network, node, &path, &json!({}))
-                        .await?
-                        .into()
-                }
+                Request::Admin(request) => send(&network, node, &request).await?.into(),
                 Request::Backup(to) => {
                     // The operator may have stopped waiting.
                     let _ = to.send(download_backup(&network, node).await?);
                     Value::Null
                 }
-                Request::Get(path) => send_as_operator(&network, node, "GET", path, "")
-                    .await?
-                    .into(),
             })
         };
         tokio::task::spawn_local(async move {

@@ -5,6 +5,7 @@ use anyhow::Context;
 use rand::Rng;
 use rand::seq::SliceRandom;
 use serde_json::json;
+use zonemq_operator::AdminRequest;
 use zonemq_raft::GroupId;
 
 use super::operator::Operator;
@@ -58,8 +59,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.cluster.restart(*host);
     }
     // With its vote, the survivor is elected, and sends its data to both.
-    let from = json!({"from": operator.cluster.host(survivor).id});
-    operator.retry_until_ok(lost[0], "/admin/recover", &from)?;
+    let from = AdminRequest::recover_from(operator.cluster.host(survivor).id);
+    operator.retry_until_ok(lost[0], &from)?;
     operator.settle()?;
     publish(&mut operator, "after")?;
 

@@ -214,6 +214,8 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::UpgradeOvertakesHome => "groups upgrade-order",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
+        Bug::RecoveryStopsHalfway => "groups silent-during-recovery",
+        Bug::RecoveryDeletesLastCopy => "groups source-lost-during-recovery",
         Bug::IdleGroupKeepsTheLog => "groups quiet-group",
         Bug::RecoveredFromShorterLog
         | Bug::RefusalCountsAsAnswer

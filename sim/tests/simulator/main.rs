@@ -131,6 +131,8 @@ fn moving_raft_groups_between_failing_nodes_causes_no_violations() {
 fn scripted_checks_of_groups_pass() {
     for check in [
         "recovery",
+        "silent-during-recovery",
+        "source-lost-during-recovery",
         "quiet-group",
         "deleted-key",
         "keys-with-cut-link",

@@ -11,6 +11,7 @@ use super::given_up::GivenUp;
 use super::group::{GroupDiagnosis, GroupState, Need};
 use super::next_step::NextStep;
 use super::reports::Reports;
+use crate::refusals::RefusalCode;
 use crate::responses::Status;
 
 /// What the operator has decided. Field names are part of the API.
@@ -132,6 +133,21 @@ pub enum RecoveryRefused {
         "n{0} runs an earlier release: upgrade it, or name the node whose data to keep, as in `zonemq recover n1`"
     )]
     EarlierRelease(u64),
+}
+
+impl RecoveryRefused {
+    /// The reason for programs, and the nodes that it is about.
+    pub fn code(&self) -> (RefusalCode, BTreeSet<u64>) {
+        match self {
+            RecoveryRefused::Responds(node) => (RefusalCode::NodeResponds, [*node].into()),
+            RecoveryRefused::NotDeclared(NextStep::Recover { silent, .. }) => {
+                (RefusalCode::NotDeclared, silent.clone())
+            }
+            RecoveryRefused::NotDeclared(_) => (RefusalCode::NotDeclared, BTreeSet::new()),
+            RecoveryRefused::NoData => (RefusalCode::NoData, BTreeSet::new()),
+            RecoveryRefused::EarlierRelease(node) => (RefusalCode::EarlierRelease, [*node].into()),
+        }
+    }
 }
 
 /// Plans a recovery from the statuses of the nodes that respond. The same request is planned again after each step,

@@ -3,7 +3,6 @@
 //! first.
 
 use std::future::ready;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +13,8 @@ use axum::routing::{any, post};
 use axum::{Json, Router};
 use bytes::Bytes;
 use http::Method;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
+use zonemq_admin::requests::{KeyChange, PolicyQuestion};
 use zonemq_admin::responses::KeyInfo;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
@@ -44,54 +43,11 @@ const MAX_POLICY_BYTES: usize = 6_144;
 /// and a transfer of leadership, and shorter than `zonemq keys` waits.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(13);
 
-/// The requested change. Field names are part of the API.
-#[derive(Debug, Deserialize)]
-#[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
-enum KeyChange {
-    Create {
-        id: String,
-        user: String,
-        account: String,
-        sealed_secret: Vec<u8>,
-        /// An IAM policy. If absent, the key may do everything in its account.
-        policy: Option<String>,
-    },
-    Disable {
-        id: String,
-    },
-    Enable {
-        id: String,
-    },
-    Delete {
-        id: String,
-    },
-}
-
-/// A question about permissions. Field names are part of the API.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PolicyQuestion {
-    account: String,
-    /// An anonymous caller if absent.
-    user: Option<String>,
-    address: Option<IpAddr>,
-    /// Whether the caller uses TLS.
-    #[serde(default)]
-    tls: bool,
-    /// As in policies: `sqs:SendMessage`.
-    action: String,
-    queue: String,
-    queue_account: String,
-    region: String,
-}
-
-impl PolicyQuestion {
-    fn queue(&self) -> QueueKey {
-        QueueKey {
-            account: self.queue_account.clone(),
-            region: self.region.clone(),
-            name: self.queue.clone(),
-        }
+fn queue_of(question: &PolicyQuestion) -> QueueKey {
+    QueueKey {
+        account: question.queue_account.clone(),
+        region: question.region.clone(),
+        name: question.queue.clone(),
     }
 }
 
@@ -109,7 +65,7 @@ async fn explain(
 ) -> Result<String, Refusal> {
     let question: PolicyQuestion =
         serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
-    let route = node.groups.route_to_queue(&question.queue());
+    let route = node.groups.route_to_queue(&queue_of(&question));
     let query = GroupQuery::Policy(serde_json::json!(question));
     let here = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
     let explanation = query.ask(&node.router, route, here).await?;
@@ -118,7 +74,7 @@ async fn explain(
 
 /// `None` if the queue does not exist.
 pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> Option<String> {
-    let queue = question.queue();
+    let queue = queue_of(&question);
     let by = Requester {
         account: question.account,
         principal: None,

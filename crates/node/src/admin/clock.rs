@@ -4,8 +4,8 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{any, post};
-use serde::Deserialize;
 use serde_json::{Value, json};
+use zonemq_admin::requests::ClockAdvance;
 use zonemq_queue::command::{Command, Outcome};
 
 use crate::access::path_permissions::ADVANCE;
@@ -25,17 +25,10 @@ pub(crate) fn routes(command: ClockCommand, router: &Router) -> axum::Router {
         .with_state(router.clone())
 }
 
-/// How far to advance the clock.
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Advance {
-    millis: u64,
-}
-
 /// `POST` with `{"millis": 60000}`. Responds with `{"now_millis": ...}`.
 async fn advance(
     State(router): State<Router>,
-    Json(Advance { millis }): Json<Advance>,
+    Json(ClockAdvance { millis }): Json<ClockAdvance>,
 ) -> Result<Json<Value>, Refusal> {
     let command = Command::AdvanceClock { millis };
     let reply = router.execute(command, None).await?;

@@ -9,14 +9,15 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures_util::future::join_all;
-use serde::Deserialize;
 use tokio::time::Instant;
 use zonemq_admin::diagnosis::{
     Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
 };
+use zonemq_admin::requests::RecoverFrom;
 use zonemq_raft::RecoveryError;
 
 use super::context::AdminContext;
+use crate::http::refusal::Refusal;
 use crate::membership::destroyed;
 use crate::status::survey;
 
@@ -45,7 +46,12 @@ async fn recover_cluster(
 ) -> Response {
     let mut plan = match plan_recovery(&survey::ask_all(&node.status).await, &request) {
         Ok(plan) => plan,
-        Err(refused) => return (StatusCode::CONFLICT, format!("{refused}\n")).into_response(),
+        Err(refused) => {
+            let (code, nodes) = refused.code();
+            return Refusal::conflict(refused)
+                .with_code(code, nodes)
+                .into_response();
+        }
     };
     if request.execute
         && request
@@ -94,17 +100,10 @@ async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
         .collect()
 }
 
-/// The node whose data is kept.
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Recovery {
-    from: u64,
-}
-
 /// `POST /admin/recover` with `{"from": 1}`: this node, which lacks data, continues with the data of node 1.
 async fn recover(
     State(node): State<Arc<AdminContext>>,
-    Json(Recovery { from }): Json<Recovery>,
+    Json(RecoverFrom { from }): Json<RecoverFrom>,
 ) -> Response {
     let mut results = vec![node.groups.cluster().recover_from(from).await];
     // If the cluster's own group refuses, the operator has named the wrong node.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::routing::post;
 use axum::{Json, Router};
-use serde::Deserialize;
 use tokio::time::timeout;
+use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::MemberError;
@@ -22,16 +22,6 @@ use crate::cluster_query::queue_key::queue_named;
 use crate::http::refusal::Refusal;
 use crate::placement::planner;
 use crate::routing::router::Unavailable;
-
-/// The request to `/admin/scale`. Field names are part of the API.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ScaleRequest {
-    /// Default: those that the cluster has, or else twelve.
-    queue_groups: Option<u32>,
-    /// Default: busy queues.
-    spread_queues: Option<Spreading>,
-}
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()

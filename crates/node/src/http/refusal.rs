@@ -4,19 +4,39 @@ use std::fmt::Display;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use zonemq_admin::refusals::{CODE_HEADER, NODES_HEADER, RefusalCode};
 use zonemq_queue::command::CommandError;
 
-/// Why a request is not served. The response has the reason as one line of text.
+/// Why a request is not served. The response has the reason as one line of text, and its code in headers.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub(crate) status: StatusCode,
     pub(crate) why: String,
+    code: Option<RefusalCode>,
+    nodes: Vec<u64>,
 }
 
 impl Refusal {
     pub(crate) fn new(status: StatusCode, why: impl Display) -> Refusal {
-        let why = why.to_string();
-        Refusal { status, why }
+        Refusal {
+            status,
+            why: why.to_string(),
+            code: None,
+            nodes: Vec::new(),
+        }
+    }
+
+    /// Adds the reason for programs, and the nodes that it is about.
+    pub(crate) fn with_code(
+        self,
+        code: RefusalCode,
+        nodes: impl IntoIterator<Item = u64>,
+    ) -> Refusal {
+        Refusal {
+            code: Some(code),
+            nodes: nodes.into_iter().collect(),
+            ..self
+        }
     }
 
     /// Status 400.
@@ -55,6 +75,9 @@ impl From<CommandError> for Refusal {
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        (self.status, self.why + "\n").into_response()
+        let code = self.code.map(|code| [(CODE_HEADER, code.as_str())]);
+        let nodes: Vec<String> = self.nodes.iter().map(u64::to_string).collect();
+        let nodes = (!nodes.is_empty()).then(|| [(NODES_HEADER, nodes.join(","))]);
+        (self.status, code, nodes, self.why + "\n").into_response()
     }
 }

@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(number("/admin/log"), Ok(20));
         assert_eq!(number("/admin/log?last=7"), Ok(7));
         assert_eq!(number("/admin/log?lastly=3&last=8"), Ok(8));
-        let Refusal { status, why } = number("/admin/log?last=-1").unwrap_err();
+        let Refusal { status, why, .. } = number("/admin/log?last=-1").unwrap_err();
         assert_eq!(status, StatusCode::BAD_REQUEST);
         assert!(why.contains("?last=20"), "{why}");
     }

@@ -275,7 +275,7 @@ mod tests {
         let id = MessageId(0x123e_4567_e89b_42d3_a456_4266_1417_4000);
         assert_eq!(message_id(&id.to_string()), Ok(id));
         for wrong in ["", "123", "123e4567-e89b-42d3-a456-42661417400g", "é"] {
-            let Refusal { status, why } = message_id(wrong).unwrap_err();
+            let Refusal { status, why, .. } = message_id(wrong).unwrap_err();
             assert_eq!(status, StatusCode::BAD_REQUEST);
             assert!(why.contains("looks like"), "{why}");
         }

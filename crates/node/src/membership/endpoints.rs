@@ -6,10 +6,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use serde::Deserialize;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use zonemq_admin::diagnosis::diagnose;
+use zonemq_admin::refusals::RefusalCode;
+use zonemq_admin::requests::{MemberChange, NewNode};
 use zonemq_admin::responses::{
     AcceptedChange, Joined, MemberInfo, MemberStanding, PeerInfo, Status, WantedRole,
 };
@@ -31,30 +32,6 @@ use crate::status::survey;
 const MEMBERS: &str = "/admin/members";
 /// The same limit as in `zonemq node`.
 const MAX_ZONE_LENGTH: usize = 32;
-
-/// The requested change. Field names are part of the API.
-#[derive(Debug, Deserialize)]
-#[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
-enum ChangeRequest {
-    Join(NewNode),
-    Replace { node: u64 },
-    Remove { node: u64 },
-    Drain { node: u64 },
-    Undrain { node: u64 },
-}
-
-/// A node that requests an id and the list of members.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewNode {
-    /// Identifies its disk: 32 hexadecimal digits.
-    disk: String,
-    zone: String,
-    api: String,
-    peer: String,
-    /// Its previous id, if it is a member that lost its disk.
-    id: Option<u64>,
-}
 
 pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
     Router::new()
@@ -165,9 +142,9 @@ async fn change(
     State(node): State<Arc<MembershipContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Response, Refusal> {
-    let change_request: ChangeRequest =
+    let change_request: MemberChange =
         serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
-    if let ChangeRequest::Join(NewNode {
+    if let MemberChange::Join(NewNode {
         id: Some(id), zone, ..
     }) = &change_request
     {
@@ -182,29 +159,30 @@ async fn change(
         .await
         .is_err()
     {
-        let why = if node.groups.cluster().status().hears_leader == Some(true) {
-            "this node is still receiving its data, and does not know all members yet: send the request to another node"
+        let (code, why) = if node.groups.cluster().status().hears_leader == Some(true) {
+            let why = "this node is still receiving its data, and does not know all members yet: send the request to another node";
+            (RefusalCode::CatchingUp, why)
         } else {
-            "this node hears no majority, which every change needs. If the data of the missing nodes is lost for \
-             good, see `zonemq recover`"
+            let why = "this node hears no majority, which every change needs. If the data of the missing nodes is lost for \
+                       good, see `zonemq recover`";
+            (RefusalCode::NoMajority, why)
         };
-        return Err(Refusal::unavailable(why));
+        return Err(Refusal::unavailable(why).with_code(code, []));
     }
     // In a new cluster this takes only a moment.
     let bootstrap_barrier = &node.router.bootstrap_barrier;
     bootstrap_barrier.wait(node.groups.cluster()).await;
     if !node.router.rules().supports_members() {
-        return Err(Refusal::unavailable(
-            "nodes can join and leave ten minutes after all nodes run a release that supports it: see `zonemq status`",
-        ));
+        let why = "nodes can join and leave ten minutes after all nodes run a release that supports it: see `zonemq status`";
+        return Err(Refusal::unavailable(why).with_code(RefusalCode::EarlierRelease, []));
     }
     let change = match change_request {
-        ChangeRequest::Join(new_node) => return join(&node, new_node).await,
-        ChangeRequest::Replace { node } => Change::Replace(node),
-        ChangeRequest::Remove { node } => Change::Remove(node),
-        ChangeRequest::Drain { node: id } if node.groups.is_sharded() => Change::DrainGroups(id),
-        ChangeRequest::Drain { node } => Change::Drain(node),
-        ChangeRequest::Undrain { node } => Change::Undrain(node),
+        MemberChange::Join(new_node) => return join(&node, new_node).await,
+        MemberChange::Replace { node } => Change::Replace(node),
+        MemberChange::Remove { node } => Change::Remove(node),
+        MemberChange::Drain { node: id } if node.groups.is_sharded() => Change::DrainGroups(id),
+        MemberChange::Drain { node } => Change::Drain(node),
+        MemberChange::Undrain { node } => Change::Undrain(node),
     };
     if node.groups.is_sharded() && !matches!(change, Change::Undrain(_)) {
         // The change would never end, and might remove the last node that has the data of a group.
@@ -216,7 +194,7 @@ async fn change(
             .filter(|_| diagnosis.needs_recovery())
         {
             let why = format!("members cannot be changed while {group}. {step}");
-            return Err(Refusal::conflict(why));
+            return Err(Refusal::conflict(why).with_code(RefusalCode::NeedsRecovery, []));
         }
     }
     Ok(Json(apply_change(&node, change).await?).into_response())
@@ -227,15 +205,15 @@ async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Result<Re
     let seen = query_members(node).await;
     let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
-        return Err(Refusal::not_found(why));
+        return Err(Refusal::not_found(why).with_code(RefusalCode::UnknownNode, [id]));
     };
     if status.is_some() {
         let why = format!("n{id} runs: without --id, this one gets a new id");
-        return Err(Refusal::conflict(why));
+        return Err(Refusal::conflict(why).with_code(RefusalCode::NodeResponds, [id]));
     }
     if known.zone != zone {
         let why = format!("n{id} belongs to zone {}, not to {zone}", known.zone);
-        return Err(Refusal::conflict(why));
+        return Err(Refusal::conflict(why).with_code(RefusalCode::WrongZone, [id]));
     }
     Ok(join_response(node, id))
 }
@@ -266,7 +244,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     }
     if let Some((id, address)) = address_conflict(node, disk, &addresses).await {
         let why = format!("n{id} runs at {address}: give this node addresses of its own");
-        return Err(Refusal::conflict(why));
+        return Err(Refusal::conflict(why).with_code(RefusalCode::AddressInUse, [id]));
     }
     let command = MemberCommand::Join { disk, addresses };
     let Outcome::Member(id) = execute(node, command).await? else {
@@ -339,8 +317,13 @@ async fn apply_change(
         })
         .collect();
     let Plan { wanted, voters } = plan(&seen, change).map_err(|error| match error {
-        PlanError::Unknown(_) => Refusal::not_found(error),
-        _ => Refusal::conflict(error),
+        PlanError::Unknown(id) => {
+            Refusal::not_found(error).with_code(RefusalCode::UnknownNode, [id])
+        }
+        PlanError::NoMajority { .. } => {
+            Refusal::conflict(error).with_code(RefusalCode::NoMajority, [])
+        }
+        _ => Refusal::conflict(error).with_code(RefusalCode::ImpossibleChange, []),
     })?;
     let is_new = |node: &&u64| {
         let before = seen.iter().find(|it| it.id == **node);

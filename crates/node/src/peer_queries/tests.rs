@@ -164,5 +164,5 @@ fn wire_format_of_requests_within_queries_is_stable() {
     serde_json::from_str::<topics::TestMessage>(message).unwrap();
     let question = r#"{"account":"a","user":"u","address":"127.0.0.1","tls":true,"action":"sqs:SendMessage",
         "queue":"q","queue_account":"b","region":"r"}"#;
-    serde_json::from_str::<access_keys::PolicyQuestion>(question).unwrap();
+    serde_json::from_str::<zonemq_admin::requests::PolicyQuestion>(question).unwrap();
 }

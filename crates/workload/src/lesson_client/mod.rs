@@ -191,8 +191,10 @@ impl<N: Network> LessonClient<N> {
             let number = self
                 .history
                 .invoke(CLIENT, Operation::AdvanceClock { millis });
-            let (input, client) = (json!({ "millis": millis }), self.client(contacts.other.1));
-            let result = client.post("/admin/clock/advance", &input, TIMEOUT).await;
+            let result = self
+                .client(contacts.other.1)
+                .advance_clock(millis, TIMEOUT)
+                .await;
             self.history.end(number, &result, |_| Outcome::Done);
             result?;
             for queue in self.queues.clone() {

@@ -1,16 +1,16 @@
 //! Requests for `zonemq keys`, `member`, `policy` and `console`: signed with the root access key, over HTTP or HTTPS.
 
 use std::fmt::Write;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use ::http::{Method, StatusCode};
 use anyhow::{Context, anyhow};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use zonemq_admin::responses::Status;
 use zonemq_bench::Endpoint;
 use zonemq_keys::{AccessKey, ClusterKey};
+use zonemq_operator::{AdminRequest, Answer, CallError, JoinError, Transport, answer};
 
 use crate::failure::Failure;
 use crate::files::key_file;
@@ -76,6 +76,14 @@ impl ClusterArgs {
         key_file::read_file(&file)
     }
 
+    pub(crate) fn transport(&self) -> Result<SignedHttp, Failure> {
+        Ok(SignedHttp {
+            root: self.key()?.root_key(),
+            nodes: self.nodes()?,
+            ca: self.at.tls.ca.clone(),
+        })
+    }
+
     pub(crate) fn nodes(&self) -> Result<Vec<Endpoint>, Failure> {
         let urls: Vec<String> = if let Some(endpoint) = &self.at.endpoint {
             vec![endpoint.trim_end_matches('/').to_owned()]
@@ -90,63 +98,73 @@ impl ClusterArgs {
     }
 }
 
-/// Sends a POST request with a body, or else a GET request, to the first node that responds. The request is signed
-/// with the root access key.
-pub(crate) async fn ask_at(
-    path: &str,
-    operator: &ClusterArgs,
-    json: Option<Value>,
-) -> Result<String, Failure> {
-    let root = operator.key()?.root_key();
-    ask_nodes(
-        path,
-        &operator.nodes()?,
-        &root,
-        operator.at.tls.ca.as_deref(),
-        json,
-    )
-    .await
+/// Sends a request to the first node of a cluster that responds, and returns the body of its response.
+pub(crate) async fn ask(operator: &ClusterArgs, request: &AdminRequest) -> Result<String, Failure> {
+    let answer = operator.transport()?.send(request).await?;
+    Ok(answer.map_err(CallError::<Failure>::Refused)?)
 }
 
-/// The same for these nodes.
-pub(crate) async fn ask_nodes(
-    path: &str,
-    nodes: &[Endpoint],
-    root: &AccessKey,
-    ca: Option<&Path>,
-    json: Option<Value>,
-) -> Result<String, Failure> {
-    let (method, timeout) = match json {
-        Some(_) => (Method::POST, TIMEOUT),
-        None if nodes.len() == 1 => (Method::GET, TIMEOUT),
-        None => (Method::GET, READ_TIMEOUT),
-    };
-    let body = json.as_ref().map(Value::to_string).unwrap_or_default();
-    let mut silent = String::new();
-    for node in nodes {
-        let client = Client::trusting(&node.to_string(), ca)?
-            .signing(Some(root.clone()))
-            .with_timeout(timeout);
-        let response = match client
-            .send(method.clone(), &format!("{node}{path}"), body.clone())
-            .await
-        {
-            Ok(response) => response,
-            Err(error) => {
-                let _ = write!(silent, "; {node}: {error:#}");
-                continue;
+/// Nodes of one cluster. Requests are signed with the root access key, and go to the first node that responds.
+pub(crate) struct SignedHttp {
+    pub(crate) root: AccessKey,
+    pub(crate) nodes: Vec<Endpoint>,
+    pub(crate) ca: Option<PathBuf>,
+}
+
+impl Transport for SignedHttp {
+    type Error = Failure;
+
+    async fn send(&mut self, request: &AdminRequest) -> Result<Answer, Failure> {
+        let timeout = if request.method == Method::GET && self.nodes.len() > 1 {
+            READ_TIMEOUT
+        } else {
+            TIMEOUT
+        };
+        let mut silent = String::new();
+        for node in &self.nodes {
+            let client = Client::trusting(&node.to_string(), self.ca.as_deref())?
+                .signing(Some(self.root.clone()))
+                .with_timeout(timeout);
+            let url = format!("{node}{}", request.path);
+            match client
+                .send(request.method.clone(), &url, request.body())
+                .await
+            {
+                Ok(response) => {
+                    return Ok(answer(response.status, &response.headers, response.text));
+                }
+                Err(error) => {
+                    let _ = write!(silent, "; {node}: {error:#}");
+                }
             }
-        };
-        return match response.status {
-            _ if response.status.is_success() => Ok(response.text),
-            StatusCode::FORBIDDEN
-            | StatusCode::CONFLICT
-            | StatusCode::BAD_REQUEST
-            | StatusCode::NOT_FOUND => Err(Failure::Usage(response.message())),
-            _ => Err(anyhow!(response.message()).into()),
-        };
+        }
+        Err(anyhow!("no node responds{silent}").into())
     }
-    Err(anyhow!("no node responds{silent}").into())
+}
+
+impl From<CallError<Failure>> for Failure {
+    fn from(error: CallError<Failure>) -> Failure {
+        match error {
+            CallError::Unanswered(failure) => failure,
+            CallError::Refused(refused) => match refused.status {
+                StatusCode::FORBIDDEN
+                | StatusCode::CONFLICT
+                | StatusCode::BAD_REQUEST
+                | StatusCode::NOT_FOUND => Failure::Usage(refused.sentence),
+                _ => anyhow!(refused).into(),
+            },
+            CallError::Unreadable(_) => anyhow!("{error}").into(),
+        }
+    }
+}
+
+impl From<JoinError<Failure>> for Failure {
+    fn from(error: JoinError<Failure>) -> Failure {
+        match error {
+            JoinError::Call(error) => error.into(),
+            JoinError::OtherCluster { .. } => Failure::usage(error),
+        }
+    }
 }
 
 /// The JSON in the response of a node.

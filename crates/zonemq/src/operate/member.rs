@@ -1,6 +1,6 @@
 //! `zonemq member`: adds, replaces, drains and removes nodes.
 //!
-//! 1. This command, or a new node (`server/joining.rs`), posts a signed request to `/admin/members`.
+//! 1. This command, or a new node (`operator/src/joining.rs`), posts a signed request to `/admin/members`.
 //! 2. `node/src/membership/plan.rs`, a pure function, decides which nodes will vote, or rejects the change.
 //! 3. The desired members become a command in the log (`queue/src/cluster/members.rs`). Ids are never reused.
 //! 4. The leader takes one step at a time towards them (`node/src/membership/reconciler.rs`), so the next one can continue.
@@ -11,16 +11,16 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
-use serde::Serialize;
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::prediction::names;
+use zonemq_admin::requests::{MemberChange, NewNode};
 use zonemq_admin::responses::WantedRole::{Drained, Learner, Removed, Voter};
-use zonemq_admin::responses::{AcceptedChange, Joined, MemberInfo, MemberStanding, ReplicaCopy};
+use zonemq_admin::responses::{AcceptedChange, MemberInfo, MemberStanding, ReplicaCopy};
+use zonemq_operator::{AdminRequest, join};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::{ask_at, parsed};
+use crate::client::operator_request::{ask, parsed};
 use crate::client::status::ask_all;
 use crate::client::status::scale::unused_nodes;
 use crate::client::view::View;
@@ -33,7 +33,6 @@ use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
 use crate::terminal::{diagnosis, table};
 
-const PATH: &str = "/admin/members";
 /// A small copy takes seconds, and a node must keep up for five more before it votes. A large copy takes longer.
 const WATCH_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -84,9 +83,8 @@ struct NamedArgs {
     operator: ClusterArgs,
 }
 
-/// A change of a member, as sent to nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+/// What is to happen to a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
     Replace,
     Remove,
@@ -97,7 +95,7 @@ enum Change {
 pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
     match args.command {
         MemberCommand::Status { operator, json } => {
-            let answer = ask_at(PATH, &operator, None).await?;
+            let answer = ask(&operator, &AdminRequest::members()).await?;
             if json {
                 print_line!("{}", answer.trim_end());
             } else {
@@ -148,8 +146,13 @@ async fn request_change(
     node: u64,
     operator: &ClusterArgs,
 ) -> Result<AcceptedChange, Failure> {
-    let asked = json!({ "action": change, "node": node });
-    parsed(&ask_at(PATH, operator, Some(asked)).await?)
+    let change = match change {
+        Change::Replace => MemberChange::Replace { node },
+        Change::Remove => MemberChange::Remove { node },
+        Change::Drain => MemberChange::Drain { node },
+        Change::Undrain => MemberChange::Undrain { node },
+    };
+    parsed(&ask(operator, &AdminRequest::change_members(&change)).await?)
 }
 
 /// Replaces a node of a local cluster, and waits until it is removed.
@@ -208,7 +211,7 @@ enum Watched {
 async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
     let until = Instant::now() + WATCH_TIMEOUT;
     while Instant::now() < until {
-        let Ok(answer) = ask_at(PATH, operator, None).await else {
+        let Ok(answer) = ask(operator, &AdminRequest::members()).await else {
             return Watched::Silence;
         };
         if parsed(&answer).is_ok_and(|listed: Vec<_>| is_over(&listed, change, node)) {
@@ -251,7 +254,8 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
 
 async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
     let node = start_another(zone, &data).await?;
-    let listed: Vec<MemberInfo> = parsed(&ask_at(PATH, &ClusterArgs::local(&data), None).await?)?;
+    let listed: Vec<MemberInfo> =
+        parsed(&ask(&ClusterArgs::local(&data), &AdminRequest::members()).await?)?;
     let has_groups = listed.iter().any(|it| it.is_needed_by_queue_groups);
     print_line!(
         "{} is running in zone {} at http://{}, and is receiving a copy of {}. `zonemq member status{}` \
@@ -282,15 +286,14 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
         )));
     }
     let (api, peer) = free_port(&cluster)?;
-    let asked = json!({
-        "action": "join",
-        "disk": format!("{:032x}", RealWorld::new().random().next_u128()),
-        "zone": zone,
-        "api": api.to_string(),
-        "peer": peer.to_string(),
-    });
-    let answer = ask_at(PATH, &ClusterArgs::local(data), Some(asked)).await?;
-    let joined: Joined = parsed(&answer)?;
+    let new_node = NewNode {
+        disk: NewNode::disk_name(RealWorld::new().random().next_u128()),
+        zone: zone.clone(),
+        api: api.to_string(),
+        peer: peer.to_string(),
+        id: None,
+    };
+    let joined = join(&mut ClusterArgs::local(data).transport()?, new_node, None).await?;
     let node = LocalNode {
         id: joined.id,
         zone,

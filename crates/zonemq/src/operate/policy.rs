@@ -4,15 +4,15 @@ use std::net::IpAddr;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use zonemq_admin::requests::PolicyQuestion;
 use zonemq_admin::responses::Status;
+use zonemq_operator::AdminRequest;
 
-use crate::client::operator_request::{ask_at, parsed};
+use crate::client::operator_request::{ask, parsed};
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
 use crate::options::{ClusterArgs, account};
 use crate::terminal::output::{print_error, print_line};
-
-const PATH: &str = "/admin/policy";
 
 /// Subcommands of `zonemq policy`.
 #[derive(Args, Debug)]
@@ -58,44 +58,33 @@ struct ExplainArgs {
 pub(crate) async fn run(args: PolicyArgs) -> Result<(), Failure> {
     let PolicyCommand::Explain(args) = args.command;
     let action = args.action.strip_prefix("sqs:").unwrap_or(&args.action);
-    let mut question = json!({
-        "account": args.account,
-        "user": args.user,
-        "address": args.address,
-        "action": format!("sqs:{action}"),
-        "queue": args.queue,
-    });
-    if args.tls {
-        // Older nodes reject this field.
-        question["tls"] = true.into();
-    }
-    let statement = json!({ "Statement": { "Action": question["action"] } });
+    let action = format!("sqs:{action}");
+    let statement = json!({ "Statement": { "Action": action } });
     for warning in zonemq_node::unknown_actions(&statement.to_string()) {
         print_error!("warning: {warning}");
     }
-    let ask = async |account: Option<String>, region: Option<String>| {
-        let mut question = question.clone();
-        question["queue_account"] = args
-            .queue_account
-            .clone()
-            .or(account)
-            .as_deref()
-            .unwrap_or("000000000000")
-            .into();
-        question["region"] = args
-            .region
-            .clone()
-            .or(region)
-            .as_deref()
-            .unwrap_or("us-east-1")
-            .into();
-        ask_at(PATH, &args.operator, Some(question)).await
+    let explain = async |account: Option<String>, region: Option<String>| {
+        let (account, region) = (
+            args.queue_account.clone().or(account),
+            args.region.clone().or(region),
+        );
+        let question = PolicyQuestion {
+            account: args.account.clone(),
+            user: args.user.clone(),
+            address: args.address,
+            tls: args.tls,
+            action: action.clone(),
+            queue: args.queue.clone(),
+            queue_account: account.unwrap_or_else(|| "000000000000".to_owned()),
+            region: region.unwrap_or_else(|| "us-east-1".to_owned()),
+        };
+        ask(&args.operator, &AdminRequest::explain_policy(&question)).await
     };
-    let status: Status = parsed(&ask_at("/admin/status", &args.operator, None).await?)?;
+    let status: Status = parsed(&ask(&args.operator, &AdminRequest::status()).await?)?;
     let account = DataFolder::named_by(&args.operator.at).map(|(_, it)| it.service.account);
-    let answer = match ask(account, status.region).await {
+    let answer = match explain(account, status.region).await {
         // Clients with default settings create their queues there, whatever the cluster has.
-        Err(missing @ Failure::Usage(_)) => ask(None, None).await.map_err(|_| missing)?,
+        Err(missing @ Failure::Usage(_)) => explain(None, None).await.map_err(|_| missing)?,
         answer => answer?,
     };
     print_line!("{}", answer.trim_end());

@@ -2,11 +2,12 @@
 
 use anyhow::anyhow;
 use clap::Args;
-use serde_json::json;
+use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_node::Spreading;
+use zonemq_operator::AdminRequest;
 
-use crate::client::operator_request::{ask_at, parsed};
+use crate::client::operator_request::{ask, parsed};
 use crate::client::status::ask_all;
 use crate::client::status::scale::spreading_rule;
 use crate::client::view::View;
@@ -70,8 +71,11 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
             return Err(anyhow!("nothing was changed").into());
         }
     }
-    let asked = json!({ "queue_groups": args.queue_groups, "spread_queues": args.spread_queues });
-    let answer = ask_at("/admin/scale", &args.cluster, Some(asked)).await?;
+    let request = AdminRequest::scale(ScaleRequest {
+        queue_groups: args.queue_groups,
+        spread_queues: Some(args.spread_queues),
+    });
+    let answer = ask(&args.cluster, &request).await?;
     let scale: Scale = parsed(&answer)?;
     let rule = spreading_rule(scale.spread_queues, scale.is_large);
     print_line!(
@@ -86,14 +90,9 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
 
 pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
     args.cluster.announce().await?;
-    let filters = [("region", &args.region), ("account", &args.account)].into_iter();
-    let filters = filters.filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
-    let path = format!(
-        "/admin/queues/{}/spread?{}",
-        args.queue,
-        filters.collect::<Vec<_>>().join("&")
-    );
-    let answer = ask_at(path.trim_end_matches('?'), &args.cluster, Some(json!({}))).await?;
+    let request =
+        AdminRequest::spread(&args.queue, args.region.as_deref(), args.account.as_deref());
+    let answer = ask(&args.cluster, &request).await?;
     let SpreadQueue { queue, groups } = parsed(&answer)?;
     print_line!(
         "{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.",

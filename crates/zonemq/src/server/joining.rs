@@ -2,17 +2,18 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tracing::warn;
-use zonemq_admin::responses::{Joined, PeerInfo, Status};
+use zonemq_admin::requests::NewNode;
+use zonemq_admin::responses::{Joined, PeerInfo};
 use zonemq_bench::Endpoint;
 use zonemq_node::{FolderMark, Member};
+use zonemq_operator::{CallError, JoinError};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, Random, World};
 
-use crate::client::operator_request::ask_nodes;
+use crate::client::operator_request::SignedHttp;
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::Identity;
@@ -131,7 +132,7 @@ fn new(args: &NodeArgs) -> Result<Joining, Failure> {
         )));
     }
     Ok(Joining {
-        disk: format!("{:032x}", RealWorld::new().random().next_u128()),
+        disk: NewNode::disk_name(RealWorld::new().random().next_u128()),
         joined: None,
     })
 }
@@ -155,41 +156,27 @@ async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure>
         .parse()
         .map_err(|error| Failure::Usage(format!("--join: {error}")))?;
     let [api, peer] = own_addresses(args, &url).await?;
-    let mut asked =
-        json!({ "action": "join", "disk": disk, "zone": zone, "api": api, "peer": peer });
-    if args.id != 0 {
-        asked["id"] = args.id.into();
-    }
-    let root = key.root_key();
-    let nodes = [endpoint];
-    if !args.cluster.is_empty() {
-        let status = ask_nodes("/admin/status", &nodes, &root, args.ca.as_deref(), None).await?;
-        let Status { cluster, .. } =
-            serde_json::from_str(&status).context("the cluster sent an unexpected response")?;
-        if cluster != args.cluster {
-            return Err(Failure::Usage(format!(
-                "{join} is a node of cluster {cluster}, not of {}",
-                args.cluster
-            )));
-        }
-    }
-    let answer = ask_nodes(
-        "/admin/members",
-        &nodes,
-        &root,
-        args.ca.as_deref(),
-        Some(asked),
-    )
-    .await?;
-    let mut joined: Joined =
-        serde_json::from_str(&answer).context("the cluster sent an unexpected response")?;
-    joined.members.push(PeerInfo {
-        id: joined.id,
+    let node = NewNode {
+        disk: disk.to_owned(),
         zone: zone.to_owned(),
         api,
         peer,
-    });
-    Ok(joined)
+        id: Some(args.id).filter(|id| *id != 0),
+    };
+    let mut transport = SignedHttp {
+        root: key.root_key(),
+        nodes: vec![endpoint],
+        ca: args.ca.clone(),
+    };
+    let cluster = Some(args.cluster.as_str()).filter(|name| !name.is_empty());
+    let joined = zonemq_operator::join(&mut transport, node, cluster).await;
+    joined.map_err(|error| match error {
+        JoinError::OtherCluster { .. } => Failure::Usage(format!("{join} is {error}")),
+        JoinError::Call(CallError::Unreadable(error)) => {
+            anyhow!("the cluster sent an unexpected response: {error}").into()
+        }
+        JoinError::Call(error) => error.into(),
+    })
 }
 
 /// The addresses of this node: from the options, or the one from which it reaches the cluster.

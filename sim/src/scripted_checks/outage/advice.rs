@@ -1,17 +1,20 @@
-//! Does what the diagnosis says, with the requests that the commands send.
+//! Does what the diagnosis says, with the requests and the procedures of the commands.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
-use serde_json::json;
+use anyhow::{anyhow, bail, ensure};
 use zonemq_admin::diagnosis::{NextStep, RecoveryPlan, RecoveryRequest};
+use zonemq_admin::refusals::RefusalCode;
+use zonemq_admin::requests::MemberChange;
 use zonemq_node::{ZoneRisk, zone_risk};
+use zonemq_operator::{AdminRequest, CallError, Progress, RecoveryError};
 use zonemq_raft::GroupId;
 
 use super::{Outage, ZONES};
 use crate::script::Scripted;
-use crate::scripted_checks::operator::Request;
+use crate::scripted_checks::operator::{Operator, Request};
+use crate::scripted_checks::recovery_session::recover;
 
 /// For all steps together, and for one recovery.
 const WHOLE_WITHIN: Duration = Duration::from_mins(3);
@@ -75,7 +78,9 @@ impl Outage {
                     self.operator.pass(Duration::from_secs(1))?;
                 }
                 let replace =
-                    Request::Admin("/admin/members", json!({"action": "replace", "node": node}));
+                    Request::Admin(AdminRequest::change_members(&MemberChange::Replace {
+                        node,
+                    }));
                 if let Err(refusal) = self.operator.ask(self.best_node()?, replace)? {
                     self.note(&format!("refused: {refusal}"));
                 }
@@ -89,14 +94,9 @@ impl Outage {
                     abandon_groups: without_data,
                     ..RecoveryRequest::default()
                 };
-                while let Err(refusal) = self.recover(&request) {
-                    // The log of a survivor can name further nodes, which it learns of during the recovery.
-                    let named = destroyed_in(&refusal.to_string());
-                    if named.is_subset(&request.destroyed) {
-                        return Err(refusal);
-                    }
-                    self.note(&format!("refused: {refusal}"));
-                    request.destroyed = named;
+                // The log of a survivor can name further nodes, which it learns of during the recovery.
+                while let Some(silent) = self.recover(&request)? {
+                    request.destroyed = silent;
                 }
             }
             NextStep::AddNodes { .. } => {
@@ -137,11 +137,57 @@ impl Outage {
         Ok(())
     }
 
-    fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<()> {
+    /// Runs `zonemq recover`. Returns the silent nodes if it is refused because they include further ones.
+    fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<Option<BTreeSet<u64>>> {
         (request.destroyed.iter()).try_for_each(|node| self.ensure_destroyed(*node))?;
         let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
-        let mut plan = self.operator.recovery_plan(node, request)?;
-        self.check_plan(&plan)?;
+        let mut continued_groups = BTreeSet::new();
+        let recovered = recover(self, node, request, |outage, progress| {
+            match progress {
+                Progress::Planned(plan) => outage.prepare_recovery(plan)?,
+                Progress::PlanChanged(_) => outage.note("the plan has changed"),
+                Progress::Executing(plan) => {
+                    let is_in_time = outage.operator.now() < end;
+                    ensure!(is_in_time, "the recovery does not end: {plan:?}");
+                    outage.note_plan(plan, request);
+                }
+                Progress::Executed(plan) => {
+                    for continued in &plan.continued {
+                        let group = GroupId(continued.group);
+                        continued_groups.insert(group);
+                        outage.ledger.note_recovery(group, continued.how.is_empty);
+                    }
+                }
+                Progress::StillFailing(_) | Progress::Repeating(_) => {}
+            }
+            Ok(())
+        });
+        let recovered = match recovered {
+            Ok(recovered) => recovered,
+            Err(error) => {
+                let silent = undeclared(&error).filter(|it| !it.is_subset(&request.destroyed));
+                let silent = silent.ok_or_else(|| anyhow!("{error}"))?;
+                self.note(&format!("refused: {error}"));
+                return Ok(Some(silent.clone()));
+            }
+        };
+        ensure!(
+            recovered.removed.is_subset(&request.destroyed),
+            "the folders of the nodes {:?} are deleted",
+            recovered.removed
+        );
+        self.take_invariants();
+        for group in continued_groups {
+            self.operator.invariants.forget(group);
+        }
+        self.note("the recovery has ended");
+        self.application.restart(&self.operator, node);
+        Ok(None)
+    }
+
+    /// Checks the first plan, and lets the invariants of the groups begin anew that it may change.
+    fn prepare_recovery(&mut self, plan: &RecoveryPlan) -> anyhow::Result<()> {
+        self.check_plan(plan)?;
         self.take_invariants();
         // A plan can grow while it is executed, but only by groups that do not work.
         let replicas = self.operator.cluster.replicas();
@@ -151,45 +197,17 @@ impl Outage {
                 self.operator.invariants.forget(group);
             }
         }
-        drop(replicas);
-        let mut continued_groups = BTreeSet::new();
-        while !plan.is_done() {
-            ensure!(
-                self.operator.now() < end,
-                "the recovery does not end: {plan:?}"
-            );
-            self.note_plan(&plan, request);
-            if plan.continued.iter().any(|it| it.how.is_empty) {
-                // The group begins without the votes of former replicas.
-                self.operator
-                    .emptied
-                    .extend(self.operator.cluster.indexes());
-            }
-            plan = self.operator.recovery_plan(
-                node,
-                &RecoveryRequest {
-                    execute: true,
-                    ..request.clone()
-                },
-            )?;
-            for continued in &plan.continued {
-                continued_groups.insert(GroupId(continued.group));
-                self.ledger
-                    .note_recovery(GroupId(continued.group), continued.how.is_empty);
-            }
-            self.operator.pass(Duration::from_millis(300))?;
-        }
-        self.take_invariants();
-        for group in continued_groups {
-            self.operator.invariants.forget(group);
-        }
-        self.note("the recovery has ended");
-        self.application.restart(&self.operator, node);
         Ok(())
     }
 
     /// Records what the execution of a plan explains from now on.
     fn note_plan(&mut self, plan: &RecoveryPlan, request: &RecoveryRequest) {
+        if plan.continued.iter().any(|it| it.how.is_empty) {
+            // The group begins without the votes of former replicas.
+            self.operator
+                .emptied
+                .extend(self.operator.cluster.indexes());
+        }
         let (cluster, recoveries) = (&self.operator.cluster, &mut self.recoveries);
         let mut known = request.destroyed.clone();
         for (_, replica) in cluster.replicas() {
@@ -211,12 +229,27 @@ impl Outage {
     }
 }
 
-/// The nodes in the command that a refusal advises.
-fn destroyed_in(refusal: &str) -> BTreeSet<u64> {
-    let (_, rest) = refusal.split_once("--destroyed ").unwrap_or_default();
-    let list = rest.split([' ', '`']).next().unwrap_or_default();
-    let ids = list
-        .split(',')
-        .filter_map(|it| it.strip_prefix('n')?.parse().ok());
-    ids.collect()
+impl AsRef<Operator> for Outage {
+    fn as_ref(&self) -> &Operator {
+        &self.operator
+    }
+}
+
+impl AsMut<Operator> for Outage {
+    fn as_mut(&mut self) -> &mut Operator {
+        &mut self.operator
+    }
+}
+
+/// The silent nodes, if a recovery was refused because not all of them were declared destroyed.
+fn undeclared(error: &RecoveryError<anyhow::Error>) -> Option<&BTreeSet<u64>> {
+    match error {
+        RecoveryError::Interrupted(cause) => undeclared(cause),
+        RecoveryError::Call(CallError::Refused(refused))
+            if refused.code == Some(RefusalCode::NotDeclared) =>
+        {
+            Some(&refused.nodes)
+        }
+        _ => None,
+    }
 }

@@ -19,6 +19,7 @@ use super::{NOTICED_WITHIN, Outage, ZONES};
 use crate::cluster::{Copy, Crash, Host, HostIndex, Source};
 use crate::script::Scripted;
 use crate::scripted_checks::operator::{Operator, Request, sqs};
+use crate::scripted_checks::recovery_session::recover;
 use crate::world::SimRandom;
 
 /// Faults end after the first ones.
@@ -307,17 +308,21 @@ impl Outage {
         self.watch_original(host)?;
         let request = RecoveryRequest {
             destroyed,
-            execute: true,
             ..RecoveryRequest::default()
         };
         self.at_copy(&mut copy, |outage| {
             let end = outage.operator.now() + Duration::from_secs(30);
-            while !outage
-                .operator
-                .recovery_plan(HostIndex(0), &request)?
-                .is_done()
-            {
-                ensure!(outage.operator.now() < end, "the recovery does not end");
+            loop {
+                let recovered = recover(&mut outage.operator, HostIndex(0), &request, |it, _| {
+                    ensure!(it.now() < end, "the recovery does not end");
+                    Ok(())
+                });
+                let recovered = recovered.map_err(|error| anyhow::anyhow!("{error}"))?;
+                if !recovered.was_needless || recovered.diagnosis.outages().next().is_none() {
+                    break;
+                }
+                // The nodes are still starting.
+                ensure!(outage.operator.now() < end, "the copy does not serve");
                 outage.operator.pass(Duration::from_millis(300))?;
             }
             // A recovery breaks Raft's invariants once.

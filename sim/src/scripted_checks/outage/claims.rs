@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use zonemq_admin::diagnosis::{Diagnosis, GroupDiagnosis, GroupState, RecoveryPlan, diagnose};
 use zonemq_admin::responses::Status;
+use zonemq_operator::AdminRequest;
 use zonemq_raft::{CopyState, GroupId};
 
 use super::{Outage, ledger};
@@ -18,7 +19,10 @@ impl Outage {
     pub(super) fn diagnose(&mut self) -> anyhow::Result<Diagnosis> {
         let asked: Vec<_> = self
             .reachable()
-            .map(|host| self.operator.begin(host, Request::Get("/admin/status")))
+            .map(|host| {
+                self.operator
+                    .begin(host, Request::Admin(AdminRequest::status()))
+            })
             .collect();
         let mut statuses: Vec<Status> = Vec::new();
         for pending in asked {
@@ -105,8 +109,9 @@ impl Outage {
             it.groups.iter().map(|group| group.state.serves()).collect()
         };
         let (before, host) = (serving(&self.diagnose()?), self.best_node()?);
-        let metrics = self.operator.ask(host, Request::Get("/metrics"))??;
-        let is_healthy = self.operator.ask(host, Request::Get("/health"))?.is_ok();
+        let get = |path| Request::Admin(AdminRequest::get(path));
+        let metrics = self.operator.ask(host, get("/metrics"))??;
+        let is_healthy = self.operator.ask(host, get("/health"))?.is_ok();
         if serving(&self.diagnose()?) != before {
             return Ok(differences);
         }

@@ -2,14 +2,15 @@
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use zonemq_admin::requests::KeyChange;
 use zonemq_admin::responses::KeyInfo;
 use zonemq_admin::responses::Status;
 use zonemq_keys::{AccessKey, Passes, Sealer, Secret, TokenPurpose};
+use zonemq_operator::AdminRequest;
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
-use crate::client::operator_request::{ask_at, parsed};
+use crate::client::operator_request::{ask, parsed};
 use crate::failure::Failure;
 use crate::http::{now, url};
 use crate::local::cluster::DataFolder;
@@ -23,7 +24,6 @@ use self::grants::{GrantArgs, summary};
 mod credentials;
 mod grants;
 
-const PATH: &str = "/admin/keys";
 /// Length of a secret, which is the same as for AWS.
 const SECRET_DIGITS: usize = 40;
 const LINK_SECONDS: u64 = 60;
@@ -91,7 +91,6 @@ struct NamedArgs {
 }
 
 pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
-    let change = |action: &str, id: &str| json!({ "action": action, "id": id });
     match args.command {
         KeysCommand::Root(operator) => {
             let root = operator.key()?.root_key();
@@ -114,14 +113,14 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
         }
         KeysCommand::List { json, operator } => list(&operator, json).await,
         KeysCommand::Disable(NamedArgs { id, operator }) => {
-            ask(&operator, Some(change("disable", &id))).await.map(drop)
+            change(&operator, &KeyChange::Disable { id }).await
         }
         KeysCommand::Enable(NamedArgs { id, operator }) => {
-            ask(&operator, Some(change("enable", &id))).await.map(drop)
+            change(&operator, &KeyChange::Enable { id }).await
         }
         KeysCommand::Delete(NamedArgs { id, operator }) => {
             operator.announce().await?;
-            ask(&operator, Some(change("delete", &id))).await.map(drop)
+            change(&operator, &KeyChange::Delete { id }).await
         }
     }
 }
@@ -140,7 +139,7 @@ fn new_key() -> AccessKey {
 /// Warns if the cluster requires no signatures, because access keys and their permissions have no effect there.
 /// Errors are ignored, because the key has already been created.
 async fn warn_if_keys_are_unused(operator: &ClusterArgs) {
-    let status = ask_at("/admin/status", operator, None).await.ok();
+    let status = ask(operator, &AdminRequest::status()).await.ok();
     let status = status.and_then(|status| serde_json::from_str::<Status>(&status).ok());
     if status.is_some_and(|status| status.must_sign == Some(false)) {
         print_error!(
@@ -157,22 +156,18 @@ async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
     // Only the nodes can decrypt it.
     let secret = key.secret.expose().as_bytes();
     let sealed = Sealer::of_cluster(&args.operator.key()?).seal(&key.id, secret, nonce);
-    let mut asked = json!({
-        "action": "create",
-        "id": key.id,
-        "user": args.user,
-        "account": args.account,
-        "sealed_secret": sealed,
-    });
-    // Older nodes reject this field. Without it, they would create a key with full access.
-    if let Some(policy) = policy {
-        asked["policy"] = Value::from(policy);
-    }
-    ask(&args.operator, Some(asked)).await.map(drop)
+    let create = KeyChange::Create {
+        id: key.id.clone(),
+        user: args.user.clone(),
+        account: args.account.clone(),
+        sealed_secret: sealed,
+        policy,
+    };
+    change(&args.operator, &create).await
 }
 
 async fn list(operator: &ClusterArgs, json: bool) -> Result<(), Failure> {
-    let keys: Vec<KeyInfo> = parsed(&ask(operator, None).await?)?;
+    let keys: Vec<KeyInfo> = parsed(&ask(operator, &AdminRequest::keys()).await?)?;
     if json {
         print_line!("{}", serde_json::to_string_pretty(&keys)?);
         return Ok(());
@@ -205,6 +200,8 @@ fn print(id: &str, secret: &str) {
     print_line!("export AWS_SECRET_ACCESS_KEY={secret}");
 }
 
-async fn ask(operator: &ClusterArgs, change: Option<Value>) -> Result<String, Failure> {
-    ask_at(PATH, operator, change).await
+async fn change(operator: &ClusterArgs, change: &KeyChange) -> Result<(), Failure> {
+    ask(operator, &AdminRequest::change_key(change))
+        .await
+        .map(drop)
 }

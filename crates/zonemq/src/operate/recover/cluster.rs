@@ -1,16 +1,19 @@
-//! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
+//! Gives the procedure of a recovery HTTP and the terminal, and deletes the folders of the nodes that it has removed.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ::http::{Method, StatusCode};
+use ::http::StatusCode;
 use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::diagnosis::{
-    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRefused, RecoveryRequest,
-    capitalized, group_name,
+    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized,
+    group_name,
 };
 use zonemq_admin::prediction::names;
+use zonemq_operator::{
+    AdminRequest, Answer, CallError, Progress, RecoveryError, Session, Transport, answer,
+    finish_recovery,
+};
 
 use crate::client::status::best_node;
 use crate::client::view::View;
@@ -24,20 +27,14 @@ use crate::terminal::output::print_line;
 
 /// The node asks all others, and may wait for a leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// A snapshot of many millions of messages is written twice in this time.
-const TIMEOUT: Duration = Duration::from_mins(2);
-/// After this time, nodes no longer name a leader that has died.
-const UNKNOWN_FOR: Duration = Duration::from_secs(5);
-/// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
-const SILENT_FOR: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(300);
-/// A step that fails so often in a row is reported, since it may need the operator.
-const LASTING_FAILURE: u32 = 10;
 
-/// The node that plans and coordinates.
-struct Coordinator<'v> {
+/// A recovery at the terminal.
+struct TerminalSession<'v> {
     view: &'v View,
-    url: String,
+    /// The URL of the node that plans and coordinates.
+    node: String,
+    is_confirmed: bool,
+    began: Instant,
 }
 
 pub(super) async fn recover(
@@ -46,177 +43,107 @@ pub(super) async fn recover(
     request: RecoveryRequest,
     is_confirmed: bool,
 ) -> Result<(), Failure> {
-    let coordinator = Coordinator::of(view).await?;
-    let plan = coordinator.first_plan(&request).await?;
-    let is_abandoned = |group: &&u32| {
-        plan.continued
-            .iter()
-            .any(|it| it.group == **group && it.how.is_empty)
-    };
-    if let Some(group) = request.abandon_groups.iter().find(|it| !is_abandoned(it)) {
-        let why = format!(
-            "queue group {group} is not lost, or does not exist: leave it out of --abandon-group"
-        );
-        return Err(Failure::Usage(why));
-    }
-    if plan.continued.is_empty() && plan.removed.is_empty() {
+    let mut session = TerminalSession::of(view, is_confirmed).await?;
+    let recovered = zonemq_operator::recover(&mut session, &request).await;
+    let recovered = recovered.map_err(|error| failure(error, view))?;
+    if recovered.was_needless {
         print_line!("There is nothing that a recovery could change.");
-        return outcome(&plan.diagnosis, view);
-    }
-    if !approve(&plan, is_confirmed)? {
-        return Err(Failure::usage("nothing was changed"));
-    }
-    let (diagnosis, removed) = coordinator.execute(request, &plan, is_confirmed).await?;
-    if let Some(folder) = operator.local_folder()? {
-        for node in &removed {
+    } else if let Some(folder) = operator.local_folder()? {
+        for node in &recovered.removed {
             delete_node(&folder, *node).await?;
         }
     }
-    outcome(&diagnosis, view)
-}
-
-/// Shows a plan. Returns whether the operator accepts it.
-fn approve(plan: &RecoveryPlan, is_confirmed: bool) -> Result<bool, Failure> {
-    for line in describe(plan) {
-        print_line!("{line}");
-    }
-    Ok(is_confirmed || confirm()?)
+    outcome(&recovered.diagnosis, view)
 }
 
 /// Recovers the groups that `zonemq recover NODE` has left without a majority. The operator has accepted the loss.
 pub(super) async fn finish(view: &View) -> Result<(), Failure> {
-    let (coordinator, request) = (Coordinator::of(view).await?, RecoveryRequest::default());
-    let plan = coordinator.first_plan(&request).await?;
-    approve(&plan, true)?;
-    let (diagnosis, _) = coordinator.execute(request, &plan, true).await?;
-    outcome(&diagnosis, view)
+    let recovered = finish_recovery(&mut TerminalSession::of(view, true).await?).await;
+    let recovered = recovered.map_err(|error| failure(error, view))?;
+    outcome(&recovered.diagnosis, view)
 }
 
-impl Coordinator<'_> {
-    async fn of(view: &View) -> Result<Coordinator<'_>, Failure> {
-        let url = best_node(view).await?.url("/admin/recovery");
-        Ok(Coordinator { view, url })
-    }
-
-    async fn ask(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
-        let json = serde_json::json!(request).to_string();
-        let client = self.view.client.with_timeout(RESPONSE_TIMEOUT);
-        let response = client.send(Method::POST, &self.url, json).await;
-        let response = response.map_err(|error| no_response(&self.url, error))?;
-        match response.status {
-            StatusCode::CONFLICT => Err(Failure::Usage(response.message())),
-            StatusCode::FORBIDDEN => Err(forbidden(&response.message())),
-            StatusCode::NOT_FOUND => Err(Failure::usage(
-                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`",
-            )),
-            _ => {
-                let mut plan: RecoveryPlan = response.json()?;
-                plan.diagnosis.next_steps.append(&mut plan.further_steps);
-                Ok(plan)
-            }
-        }
-    }
-
-    /// The same after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
-    async fn ask_again(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
-        let until = Instant::now() + SILENT_FOR;
-        // A node that was declared destroyed and responds must not be removed if it falls silent again.
-        let is_final = |why: &str| {
-            let mut refusals = (request.destroyed.iter()).map(|it| RecoveryRefused::Responds(*it));
-            refusals.any(|it| why.contains(&it.to_string()))
-        };
-        loop {
-            match self.ask(request).await {
-                Err(Failure::Usage(why)) if !is_final(&why) && Instant::now() < until => {
-                    sleep(PAUSE).await;
-                }
-                result => return result,
-            }
-        }
-    }
-
-    /// The plan, once the nodes have noticed what has happened.
-    async fn first_plan(&self, request: &RecoveryRequest) -> Result<RecoveryPlan, Failure> {
-        let until = Instant::now() + UNKNOWN_FOR;
-        loop {
-            let plan = self.ask(request).await?;
-            if plan.is_complete() || Instant::now() >= until {
-                return Ok(plan);
-            }
-            sleep(PAUSE).await;
-        }
-    }
-
-    /// Repeats the steps until none is left that can help. Returns the state of the cluster, and the removed nodes.
-    async fn execute(
-        &self,
-        request: RecoveryRequest,
-        shown: &RecoveryPlan,
-        is_confirmed: bool,
-    ) -> Result<(Diagnosis, BTreeSet<u64>), Failure> {
-        let mut has_begun = false;
-        let executed = self
-            .repeat_steps(request, shown, is_confirmed, &mut has_begun)
-            .await;
-        executed.map_err(|failure| match failure {
-            // Exit code 2 would say that nothing was changed.
-            _ if has_begun => {
-                anyhow!("the recovery has begun, and has not ended: {failure}").into()
-            }
-            failure => failure,
+impl TerminalSession<'_> {
+    async fn of(view: &View, is_confirmed: bool) -> Result<TerminalSession<'_>, Failure> {
+        Ok(TerminalSession {
+            view,
+            node: best_node(view).await?.url(""),
+            is_confirmed,
+            began: Instant::now(),
         })
     }
+}
 
-    async fn repeat_steps(
-        &self,
-        request: RecoveryRequest,
-        first: &RecoveryPlan,
-        is_confirmed: bool,
-        has_begun: &mut bool,
-    ) -> Result<(Diagnosis, BTreeSet<u64>), Failure> {
-        let (mut shown, mut removed) = (first.sources(), first.removed.clone());
-        let mut until = Instant::now() + TIMEOUT;
-        let (mut failures, mut attempts) = (Vec::new(), 0);
-        loop {
-            // The plan can change while the operator reads it, and after each step.
-            let plan = self.ask_again(&request).await?;
-            if plan.is_done() {
-                if !plan.without_data.is_empty() {
-                    // These are still members, and their folders may hold the last copies of a group.
-                    removed.retain(|node| !plan.diagnosis.silent.contains(node));
-                }
-                return Ok((plan.diagnosis, removed));
+impl Transport for TerminalSession<'_> {
+    type Error = Failure;
+
+    async fn send(&mut self, request: &AdminRequest) -> Result<Answer, Failure> {
+        let url = format!("{}{}", self.node, request.path);
+        let client = self.view.client.with_timeout(RESPONSE_TIMEOUT);
+        let response = client
+            .send(request.method.clone(), &url, request.body())
+            .await;
+        let response = response.map_err(|error| no_response(&url, error))?;
+        Ok(answer(response.status, &response.headers, response.text))
+    }
+}
+
+impl Session for TerminalSession<'_> {
+    fn now(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    async fn pause(&mut self, time: Duration) -> Result<(), Failure> {
+        sleep(time).await;
+        Ok(())
+    }
+
+    fn show(&mut self, progress: Progress<'_>) -> Result<(), Failure> {
+        let lines = match progress {
+            Progress::Planned(plan) => describe(plan),
+            Progress::PlanChanged(plan) => {
+                [vec!["The plan has changed.".to_owned()], describe(plan)].concat()
             }
-            if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
-                print_line!("The plan has changed.");
-                if !approve(&plan, is_confirmed).unwrap_or(false) {
-                    return Err(Failure::usage("the changed plan was not accepted"));
-                }
-                shown.extend(plan.sources());
-                removed.extend(&plan.removed);
-                until = Instant::now() + TIMEOUT;
-                continue;
-            }
-            if Instant::now() >= until {
-                print(&plan.diagnosis, self.view.endpoint());
-                let failures: String = failures
-                    .iter()
-                    .flat_map(|why: &String| ["; ", why])
-                    .collect();
-                return Err(anyhow!("run the command again{failures}").into());
-            }
-            let step = RecoveryRequest {
-                execute: true,
-                shown: plan.checks_shown.then(|| shown.clone()),
-                ..request.clone()
-            };
-            *has_begun = true;
-            failures = self.ask_again(&step).await?.failures;
-            attempts = if failures.is_empty() { 0 } else { attempts + 1 };
-            if attempts == LASTING_FAILURE {
-                print_line!("Still trying: {}.", failures.join("; "));
-            }
-            sleep(PAUSE).await;
+            Progress::StillFailing(why) => vec![format!("Still trying: {}.", why.join("; "))],
+            Progress::Executing(_) | Progress::Executed(_) | Progress::Repeating(_) => Vec::new(),
+        };
+        for line in lines {
+            print_line!("{line}");
+        }
+        Ok(())
+    }
+
+    fn confirm(&mut self) -> Result<bool, Failure> {
+        Ok(self.is_confirmed || confirm()?)
+    }
+}
+
+/// The sentence and the exit code of an error. After a timeout, it also shows the state of the cluster.
+fn failure(error: RecoveryError<Failure>, view: &View) -> Failure {
+    match error {
+        RecoveryError::Call(CallError::Unanswered(failure)) | RecoveryError::Session(failure) => {
+            failure
+        }
+        RecoveryError::Call(CallError::Refused(refused)) => match refused.status {
+            StatusCode::CONFLICT => Failure::Usage(refused.sentence),
+            StatusCode::FORBIDDEN => forbidden(&refused.sentence),
+            StatusCode::NOT_FOUND => Failure::usage(
+                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`",
+            ),
+            status => anyhow!("the node responds with {status}").into(),
+        },
+        RecoveryError::Call(CallError::Unreadable(error)) => error.into(),
+        RecoveryError::NotLost(_) | RecoveryError::Declined | RecoveryError::ChangeDeclined => {
+            Failure::usage(error)
+        }
+        RecoveryError::TimedOut { ref diagnosis, .. } => {
+            print(diagnosis, view.endpoint());
+            anyhow!("{error}").into()
+        }
+        // Exit code 2 would say that nothing was changed.
+        RecoveryError::Interrupted(cause) => {
+            let cause = RecoveryError::Session(failure(*cause, view));
+            anyhow!("{}", RecoveryError::Interrupted(Box::new(cause))).into()
         }
     }
 }

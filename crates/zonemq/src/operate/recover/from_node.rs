@@ -4,9 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use ::http::{Method, StatusCode};
+use ::http::StatusCode;
 use anyhow::{Context, anyhow};
 use zonemq_admin::diagnosis::{GivenUp, capitalized, group_name};
+use zonemq_operator::AdminRequest;
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
@@ -67,8 +68,7 @@ pub(super) async fn print_given_up(view: &View, from: u64) -> Result<(), Failure
 
 /// Asks the node at this URL to recover.
 pub(super) async fn recover_one(client: &Client, endpoint: &str, from: u64) -> Result<(), Failure> {
-    let url = format!("{}/admin/recover", endpoint.trim_end_matches('/'));
-    match request_recovery(client, &url, from).await? {
+    match request_recovery(client, endpoint.trim_end_matches('/'), from).await? {
         RecoverAnswer::Accepts => {
             print_line!("{endpoint} continues with the data of n{from}.");
             Ok(())
@@ -97,7 +97,7 @@ pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Fail
     let client = local_client(&folder);
     let (mut recovered, mut complete, mut being_filled) = (0, 0, 0);
     for (node, _) in living {
-        let (name, url) = (node.name(), http::url(node.api, "/admin/recover"));
+        let (name, url) = (node.name(), http::url(node.api, ""));
         match request_recovery(&client, &url, from).await? {
             RecoverAnswer::Accepts => {
                 recovered += 1;
@@ -165,13 +165,18 @@ pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn request_recovery(client: &Client, url: &str, from: u64) -> Result<RecoverAnswer, Failure> {
-    let json = serde_json::json!({ "from": from }).to_string();
+async fn request_recovery(
+    client: &Client,
+    node: &str,
+    from: u64,
+) -> Result<RecoverAnswer, Failure> {
+    let request = AdminRequest::recover_from(from);
+    let url = format!("{node}{}", request.path);
     let answer = client
         .with_timeout(RESPONSE_TIMEOUT)
-        .send(Method::POST, url, json)
+        .send(request.method.clone(), &url, request.body())
         .await
-        .map_err(|error| no_response(url, error))?;
+        .map_err(|error| no_response(&url, error))?;
     let status = answer.status;
     let nothing_lost = answer.headers.get("zonemq-nothing-lost");
     let nothing_lost = nothing_lost.map(|state| match state.as_bytes() {

@@ -1,8 +1,9 @@
 //! `zonemq recover`: brings back the groups that have permanently lost their majority.
 //!
 //! 1. Each node reports its replicas in `/admin/status`, from which `admin/src/diagnosis/` derives the state of each group.
-//! 2. The command requests a plan from one node (`node/src/admin/recovery.rs`), shows it, and asks. The plan is a pure
-//!    function of these reports, and of the nodes that the operator declares destroyed.
+//! 2. The command requests a plan from one node (`node/src/admin/recovery.rs`), shows it, and asks
+//!    (`operator/src/recovery.rs`, which the simulator runs too). The plan is a pure function of these reports,
+//!    and of the nodes that the operator declares destroyed.
 //! 3. It repeats the request until all groups serve. Each time, the node plans anew and takes the steps that are possible,
 //!    so no progress is stored. It takes none that the command has not shown. The cluster's own group comes first.
 //! 4. The node with the longest log of a group makes itself its only voter (`raft/src/recovery/forced_recovery.rs`).

@@ -1,0 +1,124 @@
+//! The bodies of requests to the admin API. Field names are part of the API.
+//!
+//! Nodes reject fields that they do not know. So an optional field that an earlier release lacks is sent only if it is set.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use zonemq_queue::spread::Spreading;
+
+/// A change of the members, for `/admin/members`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
+#[allow(missing_docs, reason = "the fields are ids of nodes")]
+pub enum MemberChange {
+    /// Adds a node, or returns the other members to one that has lost its disk.
+    Join(NewNode),
+    /// Removes a node, and gives its vote to another one.
+    Replace { node: u64 },
+    /// Removes a node without a replacement.
+    Remove { node: u64 },
+    /// Gives the vote of a node to another one. The node keeps its data.
+    Drain { node: u64 },
+    /// Lets a drained node vote again.
+    Undrain { node: u64 },
+}
+
+/// A node that requests an id and the list of members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewNode {
+    /// Identifies its disk, so that a repeated request gets the same id: see [`NewNode::disk_name`].
+    pub disk: String,
+    /// Its availability zone.
+    pub zone: String,
+    /// Its address for clients, with a port.
+    pub api: String,
+    /// Its address for other nodes, with a port.
+    pub peer: String,
+    /// Its previous id, if it is a member that lost its disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<u64>,
+}
+
+impl NewNode {
+    /// The 32 hexadecimal digits of a number that no other disk has.
+    pub fn disk_name(number: u128) -> String {
+        format!("{number:032x}")
+    }
+}
+
+/// A change of an access key, for `/admin/keys`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
+#[allow(missing_docs, reason = "`id` is the access key id")]
+pub enum KeyChange {
+    /// Adds a key.
+    Create {
+        id: String,
+        /// The person or program that gets the key.
+        user: String,
+        /// The account of the queues and topics that the key can use.
+        account: String,
+        /// The secret, encrypted with the cluster key.
+        sealed_secret: Vec<u8>,
+        /// An IAM policy. If absent, the key may do everything in its account.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        policy: Option<String>,
+    },
+    /// Rejects requests that are signed with a key.
+    Disable { id: String },
+    /// Accepts a disabled key again.
+    Enable { id: String },
+    /// Deletes a key permanently.
+    Delete { id: String },
+}
+
+/// A question about permissions, for `/admin/policy`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PolicyQuestion {
+    /// The account of the caller.
+    pub account: String,
+    /// An anonymous caller if absent.
+    pub user: Option<String>,
+    /// The address of the caller.
+    pub address: Option<IpAddr>,
+    /// Whether the caller uses TLS.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tls: bool,
+    /// As in policies: `sqs:SendMessage`.
+    pub action: String,
+    /// The name of the queue.
+    pub queue: String,
+    /// The account of the queue.
+    pub queue_account: String,
+    /// The region of the queue.
+    pub region: String,
+}
+
+/// Turns queue groups on, for `/admin/scale`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScaleRequest {
+    /// Default: those that the cluster has, or else twelve.
+    pub queue_groups: Option<u32>,
+    /// Default: busy queues.
+    pub spread_queues: Option<Spreading>,
+}
+
+/// Lets one node continue with the data of another, for `/admin/recover`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecoverFrom {
+    /// The node whose data is kept.
+    pub from: u64,
+}
+
+/// Advances the queue time, for `/admin/clock/advance`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClockAdvance {
+    /// By how much.
+    pub millis: u64,
+}

@@ -1,0 +1,297 @@
+//! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use http::StatusCode;
+use zonemq_admin::diagnosis::{Diagnosis, RecoveryPlan, RecoveryRefused, RecoveryRequest};
+use zonemq_admin::refusals::RefusalCode;
+use zonemq_bug_injection::{Bug, is_injected};
+
+use crate::request::AdminRequest;
+use crate::transport::{CallError, Refused, Transport, call};
+
+/// A snapshot of many millions of messages is written twice in this time.
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// After this time, nodes no longer name a leader that has died.
+const UNKNOWN_FOR: Duration = Duration::from_secs(5);
+/// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
+const SILENT_FOR: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(300);
+/// A step that fails so often in a row is reported, since it may need the operator.
+const LASTING_FAILURE: u32 = 10;
+
+/// The surroundings of a recovery: the node that coordinates it, a clock, and the person who decides. Any error ends the
+/// recovery.
+pub trait Session: Transport {
+    /// The time since any fixed moment.
+    fn now(&self) -> Duration;
+
+    /// Lets this time pass.
+    fn pause(&mut self, time: Duration) -> impl Future<Output = Result<(), Self::Error>>;
+
+    /// Reports what happens.
+    fn show(&mut self, progress: Progress<'_>) -> Result<(), Self::Error>;
+
+    /// Whether the plan that was shown last is accepted.
+    fn confirm(&mut self) -> Result<bool, Self::Error>;
+}
+
+/// An event of a recovery.
+#[derive(Clone, Copy, Debug)]
+pub enum Progress<'p> {
+    /// The first plan.
+    Planned(&'p RecoveryPlan),
+    /// A plan with a source or a removal that no accepted plan had.
+    PlanChanged(&'p RecoveryPlan),
+    /// The node is about to be asked for the steps of this accepted plan.
+    Executing(&'p RecoveryPlan),
+    /// The node has taken the steps of this plan that were possible.
+    Executed(&'p RecoveryPlan),
+    /// Steps have failed many times in a row, most recently for these reasons.
+    StillFailing(&'p [String]),
+    /// A refused request is about to be repeated.
+    Repeating(&'p Refused),
+}
+
+/// A recovery that has done all it can. Groups without data may still be down.
+#[derive(Debug)]
+pub struct Recovered {
+    /// The state of the cluster.
+    pub diagnosis: Diagnosis,
+    /// The nodes that are no longer members. Only their folders may be deleted.
+    pub removed: BTreeSet<u64>,
+    /// Whether there was nothing to do, so that no plan was shown.
+    pub was_needless: bool,
+}
+
+/// Why a recovery has not ended. Nothing was changed, except with [`RecoveryError::Interrupted`].
+#[derive(Debug, thiserror::Error)]
+pub enum RecoveryError<E> {
+    /// A request has failed.
+    #[error(transparent)]
+    Call(#[from] CallError<E>),
+    /// The [`Session`] could not pause, show or ask.
+    #[error("{0}")]
+    Session(E),
+    /// This queue group was to be abandoned.
+    #[error("queue group {0} is not lost, or does not exist: leave it out of --abandon-group")]
+    NotLost(u32),
+    /// The first plan was not accepted.
+    #[error("nothing was changed")]
+    Declined,
+    /// A later plan was not accepted.
+    #[error("the changed plan was not accepted")]
+    ChangeDeclined,
+    /// Steps are left after two minutes.
+    #[error("run the command again{}", failures.iter().flat_map(|why| ["; ", why.as_str()]).collect::<String>())]
+    TimedOut {
+        /// The state of the cluster.
+        diagnosis: Box<Diagnosis>,
+        /// Why the last steps have failed.
+        failures: Vec<String>,
+    },
+    /// Any other error, after a step was requested.
+    #[error("the recovery has begun, and has not ended: {}", .0.to_string())]
+    Interrupted(Box<RecoveryError<E>>),
+}
+
+type Outcome<T, S> = Result<T, RecoveryError<<S as Transport>::Error>>;
+
+/// Plans a recovery for the destroyed nodes and the abandoned groups of `request`, and carries it out if it is accepted.
+/// It takes no step that was not shown.
+pub async fn recover<S: Session>(
+    session: &mut S,
+    request: &RecoveryRequest,
+) -> Outcome<Recovered, S> {
+    let mut recovery = Recovery::new(session, request);
+    let plan = recovery.first_plan().await?;
+    let is_abandoned = |group: &&u32| {
+        let mut continued = plan.continued.iter();
+        continued.any(|it| it.group == **group && it.how.is_empty)
+    };
+    if let Some(group) = request.abandon_groups.iter().find(|it| !is_abandoned(it)) {
+        return Err(RecoveryError::NotLost(*group));
+    }
+    if plan.continued.is_empty() && plan.removed.is_empty() {
+        return Ok(Recovered {
+            diagnosis: plan.diagnosis,
+            removed: BTreeSet::new(),
+            was_needless: true,
+        });
+    }
+    recovery.execute(&plan).await
+}
+
+/// Recovers the groups that a recovery from a named node has left without a majority. Unlike [`recover`], it also waits
+/// for the groups if there is no step to take.
+pub async fn finish_recovery<S: Session>(session: &mut S) -> Outcome<Recovered, S> {
+    let mut recovery = Recovery::new(session, &RecoveryRequest::default());
+    let plan = recovery.first_plan().await?;
+    recovery.execute(&plan).await
+}
+
+struct Recovery<'s, S> {
+    session: &'s mut S,
+    /// The request for a plan, which changes nothing.
+    request: RecoveryRequest,
+    has_begun: bool,
+}
+
+impl<'s, S: Session> Recovery<'s, S> {
+    fn new(session: &'s mut S, request: &RecoveryRequest) -> Recovery<'s, S> {
+        let request = RecoveryRequest {
+            execute: false,
+            shown: None,
+            ..request.clone()
+        };
+        Recovery {
+            session,
+            request,
+            has_begun: false,
+        }
+    }
+
+    fn show(&mut self, progress: Progress<'_>) -> Outcome<(), S> {
+        self.session.show(progress).map_err(RecoveryError::Session)
+    }
+
+    async fn pause(&mut self) -> Outcome<(), S> {
+        let paused = self.session.pause(PAUSE).await;
+        paused.map_err(RecoveryError::Session)
+    }
+
+    async fn ask(&mut self, request: &AdminRequest) -> Result<RecoveryPlan, CallError<S::Error>> {
+        let mut plan: RecoveryPlan = call(self.session, request).await?;
+        plan.diagnosis.next_steps.append(&mut plan.further_steps);
+        Ok(plan)
+    }
+
+    /// Asks after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
+    async fn ask_again(&mut self, request: &AdminRequest) -> Outcome<RecoveryPlan, S> {
+        let until = self.session.now() + SILENT_FOR;
+        loop {
+            match self.ask(request).await {
+                Err(CallError::Refused(refused))
+                    if self.may_pass(&refused)
+                        && self.session.now() < until
+                        && !is_injected(Bug::RecoveryStopsHalfway) =>
+                {
+                    self.show(Progress::Repeating(&refused))?;
+                    self.pause().await?;
+                }
+                result => return Ok(result?),
+            }
+        }
+    }
+
+    /// Whether a refusal is worth repeating. A node that was declared destroyed and responds must not be removed if it
+    /// falls silent again.
+    fn may_pass(&self, refused: &Refused) -> bool {
+        let responds = match refused.code {
+            Some(code) => code == RefusalCode::NodeResponds,
+            // Nodes of 0.4.0 and earlier send only the sentence.
+            None => (self.request.destroyed.iter())
+                .map(|node| RecoveryRefused::Responds(*node).to_string())
+                .any(|sentence| refused.sentence.contains(&sentence)),
+        };
+        let has_changed_nothing = matches!(
+            refused.status,
+            StatusCode::CONFLICT | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND
+        );
+        has_changed_nothing && !responds
+    }
+
+    /// The plan, once the nodes have noticed what has happened.
+    async fn first_plan(&mut self) -> Outcome<RecoveryPlan, S> {
+        let until = self.session.now() + UNKNOWN_FOR;
+        let request = AdminRequest::recovery(&self.request);
+        loop {
+            let plan = self.ask(&request).await?;
+            if plan.is_complete() || self.session.now() >= until {
+                return Ok(plan);
+            }
+            self.pause().await?;
+        }
+    }
+
+    /// Shows the first plan, and carries it out if it is accepted.
+    async fn execute(&mut self, first: &RecoveryPlan) -> Outcome<Recovered, S> {
+        self.show(Progress::Planned(first))?;
+        if !self.session.confirm().map_err(RecoveryError::Session)? {
+            return Err(RecoveryError::Declined);
+        }
+        match self.repeat_steps(first).await {
+            Err(error) if self.has_begun => Err(RecoveryError::Interrupted(Box::new(error))),
+            result => result,
+        }
+    }
+
+    /// Repeats the steps until none is left that can help.
+    async fn repeat_steps(&mut self, first: &RecoveryPlan) -> Outcome<Recovered, S> {
+        let (mut shown, mut removed) = (first.sources(), first.removed.clone());
+        let mut until = self.session.now() + TIMEOUT;
+        let (mut failures, mut attempts) = (Vec::new(), 0);
+        let for_plan = AdminRequest::recovery(&self.request);
+        loop {
+            // The plan can change while the operator reads it, and after each step.
+            let plan = self.ask_again(&for_plan).await?;
+            if plan.is_done() {
+                if !plan.without_data.is_empty() && !is_injected(Bug::RecoveryDeletesLastCopy) {
+                    // These are still members, and their folders may hold the last copies of a group.
+                    removed.retain(|node| !plan.diagnosis.silent.contains(node));
+                }
+                return Ok(Recovered {
+                    diagnosis: plan.diagnosis,
+                    removed,
+                    was_needless: false,
+                });
+            }
+            if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
+                self.show(Progress::PlanChanged(&plan))?;
+                if !self.session.confirm().unwrap_or(false) {
+                    return Err(RecoveryError::ChangeDeclined);
+                }
+                shown.extend(plan.sources());
+                removed.extend(&plan.removed);
+                until = self.session.now() + TIMEOUT;
+                continue;
+            }
+            if self.session.now() >= until {
+                return Err(RecoveryError::TimedOut {
+                    diagnosis: Box::new(plan.diagnosis),
+                    failures,
+                });
+            }
+            failures = self.take_step(&plan, &shown).await?;
+            attempts = if failures.is_empty() { 0 } else { attempts + 1 };
+            if attempts == LASTING_FAILURE {
+                self.show(Progress::StillFailing(&failures))?;
+            }
+            self.pause().await?;
+        }
+    }
+
+    /// Lets the node take the steps that are possible now, if their sources were `shown`. Returns why some have failed.
+    async fn take_step(
+        &mut self,
+        plan: &RecoveryPlan,
+        shown: &BTreeSet<(u32, u64)>,
+    ) -> Outcome<Vec<String>, S> {
+        let step = AdminRequest::recovery(&RecoveryRequest {
+            execute: true,
+            shown: plan.checks_shown.then(|| shown.clone()),
+            ..self.request.clone()
+        });
+        self.show(Progress::Executing(plan))?;
+        self.has_begun = true;
+        let executed = self.ask_again(&step).await?;
+        if !plan.checks_shown || executed.sources().is_subset(shown) {
+            self.show(Progress::Executed(&executed))?;
+        }
+        Ok(executed.failures)
+    }
+}

@@ -1,0 +1,178 @@
+//! Another node fails while `zonemq recover` runs. If that node is only silent for a moment, the recovery must end all the
+//! same. If it loses the data that the plan relied on, the folders with the last copies must not be deleted.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, ensure};
+use rand::seq::SliceRandom;
+use serde_json::json;
+use zonemq_admin::diagnosis::RecoveryRequest;
+use zonemq_admin::refusals::RefusalCode;
+use zonemq_faults::{LinkRule, Passage};
+use zonemq_operator::Progress;
+use zonemq_raft::GroupId;
+
+use super::operator::{Operator, sqs};
+use super::recovery_session::recover;
+use crate::cluster::HostIndex;
+use crate::invariants::Invariants;
+use crate::script::Scripted;
+use crate::world::SimRandom;
+
+/// After this time, no node remembers a leader that is gone.
+const NOTICED_WITHIN: Duration = Duration::from_secs(6);
+/// The silent node misses this many surveys, of a second each.
+const MISSED_SURVEYS: u32 = 3;
+const BODY: &str = "kept";
+
+/// A queue group with one message, which has lost two of its three nodes.
+struct Loss {
+    queue: String,
+    survivor: HostIndex,
+    /// They are down, and declared destroyed, but their disks are intact.
+    declared: Vec<HostIndex>,
+    /// The nodes of the other queue group.
+    others: Vec<HostIndex>,
+    request: RecoveryRequest,
+}
+
+/// A node is silent after the first step. Returns the violations.
+pub(super) fn check_silent_node(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 2, 2)?;
+    // The cluster's own group continues first, so the recovery takes several steps.
+    let loss = Loss::begin(&mut operator, seed, true)?;
+    let mut violations = operator.invariants.take_violations();
+    let result = silence_a_node(&mut operator, &loss).context("recovery");
+    // A recovery gives up voters, so the invariants begin anew when it has ended.
+    operator.invariants = Invariants::default();
+    let result = result.and_then(|()| loss.expect_message(&mut operator));
+    violations.extend(operator.violations(result));
+    Ok(violations)
+}
+
+/// The survivor loses its disk while the operator reads the plan. Returns the violations.
+pub(super) fn check_lost_source(seed: u64) -> anyhow::Result<Vec<String>> {
+    let mut operator = Operator::in_three_zones(seed, 2, 2)?;
+    // The cluster's own group keeps its majority, so the declared nodes can return.
+    let loss = Loss::begin(&mut operator, seed, false)?;
+    let result = empty_the_survivor(&mut operator, &loss).context("recovery");
+    let result = result.and_then(|()| loss.expect_message(&mut operator));
+    Ok(operator.violations(result))
+}
+
+fn silence_a_node(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
+    let (mut silent, mut missed) = (None, 0);
+    let recovered = recover(operator, loss.survivor, &loss.request, |operator, event| {
+        match event {
+            Progress::Executed(plan) if silent.is_none() => {
+                let sources: Vec<u64> = plan.continued.iter().map(|it| it.node).collect();
+                let sources = operator.cluster.hosts_of(&sources);
+                let host = loss.others.iter().find(|it| !sources.contains(it));
+                let host = *host.context("all nodes are sources")?;
+                operator.set_links(&[host], LinkRule::passing(Passage::Held));
+                silent = Some(host);
+            }
+            Progress::Repeating(refused) if refused.code == Some(RefusalCode::NotDeclared) => {
+                missed += 1;
+                if missed == MISSED_SURVEYS {
+                    operator.set_links(silent.as_slice(), LinkRule::default());
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    });
+    let recovered = recovered.map_err(|error| anyhow!("{error}"))?;
+    ensure!(missed >= MISSED_SURVEYS, "the silence was not noticed");
+    ensure!(
+        recovered.removed == loss.request.destroyed,
+        "only {:?} are removed",
+        recovered.removed
+    );
+    operator.gone.extend(&loss.declared);
+    Ok(())
+}
+
+fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
+    let mut planned = BTreeSet::new();
+    let node = operator.contact;
+    let recovered = recover(operator, node, &loss.request, |operator, event| {
+        let Progress::Planned(plan) = event else {
+            return Ok(());
+        };
+        planned.clone_from(&plan.removed);
+        operator.kill(&[loss.survivor]);
+        operator.disk(loss.survivor).replace();
+        operator.emptied.insert(loss.survivor);
+        operator.cluster.restart(loss.survivor);
+        operator.pass(NOTICED_WITHIN)
+    });
+    let removed = recovered.map_err(|error| anyhow!("{error}"))?.removed;
+    ensure!(
+        planned == loss.request.destroyed,
+        "the first plan removes {planned:?}"
+    );
+    ensure!(
+        removed.is_empty(),
+        "it deletes the folders of the nodes {removed:?}, which have the last copies of a queue group"
+    );
+    operator.restart(&loss.declared, Duration::ZERO)?;
+    operator.settle()
+}
+
+impl Loss {
+    /// With six nodes, the two queue groups have none in common. So exactly one of them has a majority of the voters of the
+    /// cluster's own group, and `with_own_group` chooses that one.
+    fn begin(operator: &mut Operator, seed: u64, with_own_group: bool) -> anyhow::Result<Loss> {
+        let own = operator.hosts_of(GroupId::CLUSTER);
+        let has_majority = |group: &GroupId| {
+            let hosts = operator.hosts_of(*group);
+            hosts.iter().filter(|it| own.contains(it)).count() >= 2
+        };
+        let group = [GroupId(1), GroupId(2)]
+            .into_iter()
+            .find(|it| has_majority(it) == with_own_group)
+            .context("the queue groups share nodes")?;
+        let mut declared = operator.hosts_of(group);
+        let mut others: Vec<HostIndex> = operator.cluster.indexes().collect();
+        others.retain(|it| !declared.contains(it));
+        SimRandom::new(seed, "disturbed recovery").draw(|rng| {
+            declared.shuffle(rng);
+            others.shuffle(rng);
+        });
+        declared.sort_by_key(|it| !own.contains(it));
+        let survivor = declared.pop().context("the group has no voters")?;
+        operator.contact = *others.last().context("there is no other node")?;
+
+        let queue = operator.name_in(group)?;
+        operator.create_queue(&queue, &json!({}))?;
+        operator.sqs("SendMessage", &queue, json!({"MessageBody": BODY}))?;
+        operator.settle()?;
+        operator.kill(&declared);
+        operator.pass(NOTICED_WITHIN)?;
+        let destroyed = declared.iter().map(|it| operator.cluster.host(*it).id);
+        let request = RecoveryRequest {
+            destroyed: destroyed.collect(),
+            ..RecoveryRequest::default()
+        };
+        Ok(Loss {
+            queue,
+            survivor,
+            declared,
+            others,
+            request,
+        })
+    }
+
+    fn expect_message(&self, operator: &mut Operator) -> anyhow::Result<()> {
+        let input = json!({"WaitTimeSeconds": 20});
+        let response =
+            operator.until_served(|| sqs("ReceiveMessage", &self.queue, input.clone()))?;
+        ensure!(
+            response["Messages"][0]["Body"] == BODY,
+            "no loss: the message has not arrived"
+        );
+        Ok(())
+    }
+}
