@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 use zonemq_bug_injection::Bug;
-use zonemq_scenario::{Network, Scenario, Size};
+use zonemq_scenario::{Network, Scenario};
 use zonemq_workload::Seeded;
 
 use crate::args::CaseArgs;
@@ -128,12 +128,17 @@ impl Case {
     /// Its scenario, with what the seed draws of it.
     pub(crate) fn scenario(&self) -> anyhow::Result<Scenario> {
         let mut scenario = scenario(&self.scenario)?;
-        if scenario.workload.drawn && scenario.cluster == Size::default() {
-            scenario.cluster = Size::draw(&mut Seeded::new(self.seed, "cluster"));
+        if scenario.workload.drawn && scenario.cluster.is_unset() {
+            scenario.cluster = scenario
+                .cluster
+                .draw(&mut Seeded::new(self.seed, "cluster"));
             if scenario.network == Network::default() {
                 scenario.network = Network::draw(&mut Seeded::new(self.seed, "network"));
             }
         }
+        scenario
+            .cluster
+            .draw_switches(&mut Seeded::new(self.seed, "switches"));
         if scenario.workload.drawn && self.seed.is_multiple_of(4) {
             scenario.random = None;
         }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use zonemq_history::event::{DeadLetters, Settings};
 
 use crate::plan::RandomSource;
-use crate::scenario::Size;
 use crate::settings::Network;
+use crate::size::Size;
 
 /// Something that a queue is, or that happens to it. Any two can meet on one queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,8 +110,9 @@ pub struct Application {
 }
 
 impl Size {
-    /// A cluster for an application. On six nodes, one queue group can fail while others go on.
-    pub fn draw(random: &mut impl RandomSource) -> Size {
+    /// The same with nodes and groups for an application. On six nodes, one queue group can fail while others go on.
+    #[must_use]
+    pub fn draw(self, random: &mut impl RandomSource) -> Size {
         let (nodes_per_zone, queue_groups) = match random.below(8) {
             0 => (1, None),
             1..=4 => (1, Some(3)),
@@ -120,7 +121,7 @@ impl Size {
         Size {
             nodes_per_zone,
             queue_groups,
-            ..Size::default()
+            ..self
         }
     }
 }

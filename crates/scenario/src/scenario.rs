@@ -12,6 +12,7 @@ use crate::jobs::{Arrivals, JobQueue, Jobs, Name, Subscriber, Tenant, Workers};
 use crate::kind::{Amount, Kind};
 use crate::links::Links;
 use crate::settings::{DiskSettings, Network, RaftSettings, within};
+use crate::size::Size;
 use crate::workload::Load;
 
 /// A cluster, its clients, and the faults that happen to it.
@@ -127,85 +128,6 @@ impl<'de> Visitor<'de> for Expectations {
             }
         }
         Ok(all)
-    }
-}
-
-/// Number of zones, of nodes in each, and of queue groups.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "WrittenSize")]
-#[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
-pub struct Size {
-    /// Zones are called `a`, `b`, and so on.
-    pub zones: u8,
-    /// Nodes in each zone.
-    pub nodes_per_zone: u8,
-    /// The number of queue groups, if the cluster has any.
-    pub queue_groups: Option<u32>,
-    /// Whether busy queues are spread over them, as after `zonemq scale`.
-    pub spreads_busy_queues: bool,
-    /// Whether leadership leaves a slow zone, as it does by default outside of scenarios.
-    pub leaves_slow_zones: bool,
-    /// Whether nodes record the end of their log before each acknowledgement, as with `--sync-end-mark`.
-    pub sync_end_mark: bool,
-    /// Whether nodes without queue groups find a way around a cut link, as they do outside of scenarios.
-    pub takes_detours: bool,
-}
-
-/// The form in the file, before it is checked.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-#[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
-struct WrittenSize {
-    zones: Option<u8>,
-    nodes_per_zone: Option<u8>,
-    #[serde(default)]
-    spread_busy_queues: bool,
-    #[serde(default)]
-    leave_slow_zones: bool,
-    #[serde(default)]
-    sync_end_mark: bool,
-    #[serde(default)]
-    take_detours: bool,
-    queue_groups: Option<u32>,
-}
-
-impl TryFrom<WrittenSize> for Size {
-    type Error = &'static str;
-
-    fn try_from(written: WrittenSize) -> Result<Size, &'static str> {
-        let default = Size::default();
-        let zones = written.zones.unwrap_or(default.zones);
-        let nodes_per_zone = written.nodes_per_zone.unwrap_or(default.nodes_per_zone);
-        let nodes = u16::from(zones) * u16::from(nodes_per_zone);
-        if zones > 26 || nodes == 0 || nodes > 15 {
-            return Err("a cluster has 1 to 26 zones and 1 to 15 nodes");
-        }
-        if written.queue_groups > Some(64) {
-            return Err("a cluster has at most 64 queue groups");
-        }
-        Ok(Size {
-            zones,
-            nodes_per_zone,
-            queue_groups: written.queue_groups.filter(|count| *count > 0),
-            spreads_busy_queues: written.spread_busy_queues,
-            leaves_slow_zones: written.leave_slow_zones,
-            sync_end_mark: written.sync_end_mark,
-            takes_detours: written.take_detours,
-        })
-    }
-}
-
-impl Default for Size {
-    fn default() -> Self {
-        Size {
-            zones: 3,
-            nodes_per_zone: 1,
-            queue_groups: None,
-            spreads_busy_queues: false,
-            leaves_slow_zones: false,
-            sync_end_mark: false,
-            takes_detours: false,
-        }
     }
 }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use crate::jobs::{Jobs, MAX_JOBS};
 use crate::kind::Kind;
 use crate::links::Links;
-use crate::scenario::{Scenario, Size};
+use crate::scenario::Scenario;
+use crate::size::Size;
 use crate::target::Target;
 use crate::workload::Load;
 
