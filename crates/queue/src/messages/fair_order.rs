@@ -151,6 +151,11 @@ impl FairOrder {
         self.visible
     }
 
+    /// The number of visible messages that have a group.
+    pub(crate) fn visible_in_groups(&self) -> u64 {
+        self.visible - self.alone.len() - self.back.len() as u64
+    }
+
     pub(crate) fn memory_bytes(&self) -> usize {
         self.memory.bytes()
             + self.alone.memory_bytes()

@@ -8,6 +8,8 @@ use crate::time::Millis;
 
 /// A packed message grows by up to so much when it is received a few times and becomes a dead letter.
 const DEAD_LETTER_GROWTH_BYTES: u64 = 24;
+/// In a fair queue, it grows by so much more: few dead letters share a page or a bitmap with others of their group.
+const GROUP_GROWTH_BYTES: u64 = 24;
 
 impl Messages {
     /// The shared name of a group with messages in this queue.
@@ -58,7 +60,14 @@ impl Messages {
 
     /// The memory that the messages would take besides as dead letters. It is 0 until the rules count them as packed.
     pub(crate) fn dead_letter_growth_bytes(&self, rules: RulesVersion) -> u64 {
-        u64::from(rules.count_packed_messages()) * self.len() * DEAD_LETTER_GROWTH_BYTES
+        if !rules.count_packed_messages() {
+            return 0;
+        }
+        let in_groups = match &self.order {
+            Order::Standard(order) => order.visible_in_groups(),
+            Order::Fifo { .. } => 0,
+        };
+        self.len() * DEAD_LETTER_GROWTH_BYTES + in_groups * GROUP_GROWTH_BYTES
     }
 
     /// Packs all messages, which no command can notice.

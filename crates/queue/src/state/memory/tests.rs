@@ -132,8 +132,8 @@ fn a_fifo_message_of_20_groups_takes_at_most_55_bytes_after_five_minutes() {
     assert_each_takes(logged, 35..56);
 }
 
-/// Fills the queue `q`, which has a dead-letter queue. Returns its size and its reserve for each message.
-fn fill_with_redrive_policy(logged: &mut LoggedState) -> [u64; 2] {
+/// Fills the queue `q`, which has a dead-letter queue, with so many message groups. Returns its size and its reserve for each message.
+fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
     let policy = RedrivePolicy {
         dead_letter_queue: queue_key("letters"),
         max_receive_count: 3,
@@ -144,7 +144,10 @@ fn fill_with_redrive_policy(logged: &mut LoggedState) -> [u64; 2] {
     };
     let create = testing::create_queue_with(queue_key("q"), attributes);
     logged.execute(create).unwrap();
-    fill(logged, |logged, _, it| send(logged, "q", it));
+    fill(logged, |logged, number, mut message| {
+        message.message_group = number.checked_rem(groups).map(|it| it.to_string());
+        send(logged, "q", message);
+    });
     [bytes_of_each(logged), logged.state.reserved_bytes() / COUNT]
 }
 
@@ -165,7 +168,7 @@ fn exhaust(logged: &mut LoggedState) {
 #[test]
 fn a_message_with_a_redrive_policy_counts_with_its_size_as_a_dead_letter_of_at_most_60_bytes() {
     let mut logged = subscribed("t", &["letters"]);
-    let [counted, reserved] = fill_with_redrive_policy(&mut logged);
+    let [counted, reserved] = fill_with_redrive_policy(&mut logged, 0);
     assert!(reserved > 0 && counted <= 62, "{counted} bytes");
     exhaust(&mut logged);
     assert!(bytes_of_each(&mut logged) <= counted);
@@ -173,9 +176,20 @@ fn a_message_with_a_redrive_policy_counts_with_its_size_as_a_dead_letter_of_at_m
 }
 
 #[test]
+fn the_reserve_of_a_fair_queue_covers_its_dead_letters() {
+    for groups in [20, 100] {
+        let mut logged = subscribed("t", &["letters"]);
+        let [counted, _] = fill_with_redrive_policy(&mut logged, groups);
+        exhaust(&mut logged);
+        let letter = bytes_of_each(&mut logged);
+        assert!(letter <= counted, "{letter} bytes, counted as {counted}");
+    }
+}
+
+#[test]
 fn until_all_nodes_pack_nothing_is_reserved_and_a_dead_letter_counts_with_270_bytes() {
     let mut logged = subscribed_under(UNPACKED, "t", &["letters"]);
-    assert_eq!(fill_with_redrive_policy(&mut logged)[1], 0);
+    assert_eq!(fill_with_redrive_policy(&mut logged, 0)[1], 0);
     exhaust(&mut logged);
     assert_each_takes(logged, 255..285);
 }
