@@ -84,7 +84,7 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     machine: Machine,
 ) -> None:
     enable, *_ = blocks("install")
-    backup, trial, restore = blocks("recover")
+    backup, trial, stop, move, restore, start = blocks("recover")
     machine.types(enable)
     until_it_serves(machine)
     send(machine, "before the backup")
@@ -93,10 +93,9 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     send(machine, "after the backup")
     assert "orders" in machine.types(trial)
     give_key(machine, "cluster.key")
-    machine.types("systemctl disable --now zonemq")
-    # As pasted into a shell, which goes on after an error. The second `mv` finds nothing to move.
-    assert machine.run(f"set +e; {restore.replace('monday', 'missing')}").returncode != 0
-    machine.types(f"set +e; {restore}")
+    machine.types(stop + move)
+    assert machine.run(restore.replace("monday", "missing")).returncode != 0
+    machine.types(restore + start)
     until_it_serves(machine)
     assert bodies(machine) == ["before the backup"]
 
@@ -237,17 +236,17 @@ def test_three_machines_with_the_service_form_and_restore_a_cluster_as_documente
 
 def restore_twice(machines: dict[int, Machine]) -> None:
     """Backs up the cluster of these machines, and restores it on them."""
-    backup, _, restore = blocks("recover")
+    backup, _, stop, move, restore, start = blocks("recover")
     first, endpoint = machines[1], "--endpoint http://10.0.0.1:9324"
     first.types(f"zonemq send orders before-the-backup --create {endpoint}")
     first.types(backup)
-    move, _, start = restore.splitlines()
     for _ in range(2):
         first.types(f"zonemq send orders after-the-backup {endpoint}")
         for each in machines.values():
-            each.types("systemctl disable --now zonemq")
+            each.types(stop + move)
+        first.types(restore)
         for each in machines.values():
-            each.types(restore if each is first else f"{move}; {start}")
+            each.types(start)
         for number, each in machines.items():
             until_it_serves(each, f"http://10.0.0.{number}:9324")
         shown = machines[3].types("zonemq peek orders --endpoint http://10.0.0.3:9324")
