@@ -52,7 +52,7 @@ async fn json_keeps_its_keys_and_types_and_metrics_keep_their_names_and_labels()
 
 #[test]
 fn manual_documents_every_key_and_value_of_scenario_files() {
-    let manual = include_str!("../../docs/scenarios.md");
+    let manual = include_str!("../../docs/scenario-file.md");
     let lines = include_str!("../surface/files.txt").lines();
     for line in lines.filter_map(|line| line.strip_prefix("scenario: ")) {
         let name = match line.split_once(" = ") {

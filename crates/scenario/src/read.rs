@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn manual_lists_the_amount_and_the_supported_runners_of_each_fault_kind() {
-        let manual = include_str!("../../../docs/scenarios.md");
+        let manual = include_str!("../../../docs/scenario-file.md");
         for kind in Kind::ALL {
             let unit = kind.amount().map_or("|", |amount| amount.unit);
             let real = if kind.runs_on_processes() {
