@@ -32,16 +32,16 @@ struct Loss {
     survivor: HostIndex,
     /// They are down, and declared destroyed, but their disks are intact.
     declared: Vec<HostIndex>,
-    /// The nodes of the other queue group.
-    others: Vec<HostIndex>,
+    /// A node of the other queue group, if possible without a vote in the cluster's own.
+    bystander: HostIndex,
     request: RecoveryRequest,
 }
 
-/// A node is silent after the first step. Returns the violations.
+/// A node falls silent just before the first step. Returns the violations.
 pub(super) fn check_silent_node(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
-    // The cluster's own group continues first, so the recovery takes several steps.
-    let loss = Loss::begin(&mut operator, seed, true)?;
+    let [_, group] = by_votes_in_own_group(&operator);
+    let loss = Loss::begin(&mut operator, seed, group)?;
     let mut violations = operator.invariants.take_violations();
     let result = silence_a_node(&mut operator, &loss).context("recovery");
     // A recovery gives up voters, so the invariants begin anew when it has ended.
@@ -55,28 +55,35 @@ pub(super) fn check_silent_node(seed: u64) -> anyhow::Result<Vec<String>> {
 pub(super) fn check_lost_source(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
     // The cluster's own group keeps its majority, so the declared nodes can return.
-    let loss = Loss::begin(&mut operator, seed, false)?;
+    let [group, _] = by_votes_in_own_group(&operator);
+    let loss = Loss::begin(&mut operator, seed, group)?;
     let result = empty_the_survivor(&mut operator, &loss).context("recovery");
     let result = result.and_then(|()| loss.expect_message(&mut operator));
     Ok(operator.violations(result))
 }
 
+/// The two queue groups, which have no node in common. The first has fewer voters of the cluster's own group.
+fn by_votes_in_own_group(operator: &Operator) -> [GroupId; 2] {
+    let own = operator.hosts_of(GroupId::CLUSTER);
+    let mut groups = [GroupId(1), GroupId(2)];
+    groups.sort_by_key(|group| {
+        let hosts = operator.hosts_of(*group);
+        hosts.iter().filter(|it| own.contains(it)).count()
+    });
+    groups
+}
+
 fn silence_a_node(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
-    let (mut silent, mut missed) = (None, 0);
+    let mut missed = 0;
     let recovered = recover(operator, loss.survivor, &loss.request, |operator, event| {
         match event {
-            Progress::Executed(plan) if silent.is_none() => {
-                let sources: Vec<u64> = plan.continued.iter().map(|it| it.node).collect();
-                let sources = operator.cluster.hosts_of(&sources);
-                let host = loss.others.iter().find(|it| !sources.contains(it));
-                let host = *host.context("all nodes are sources")?;
-                operator.set_links(&[host], LinkRule::passing(Passage::Held));
-                silent = Some(host);
+            Progress::Executing(_) if missed == 0 => {
+                operator.set_links(&[loss.bystander], LinkRule::passing(Passage::Held));
             }
             Progress::Repeating(refused) if refused.code == Some(RefusalCode::NotDeclared) => {
                 missed += 1;
                 if missed == MISSED_SURVEYS {
-                    operator.set_links(silent.as_slice(), LinkRule::default());
+                    operator.set_links(&[loss.bystander], LinkRule::default());
                 }
             }
             _ => {}
@@ -122,18 +129,8 @@ fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()
 }
 
 impl Loss {
-    /// With six nodes, the two queue groups have none in common. So exactly one of them has a majority of the voters of the
-    /// cluster's own group, and `with_own_group` chooses that one.
-    fn begin(operator: &mut Operator, seed: u64, with_own_group: bool) -> anyhow::Result<Loss> {
+    fn begin(operator: &mut Operator, seed: u64, group: GroupId) -> anyhow::Result<Loss> {
         let own = operator.hosts_of(GroupId::CLUSTER);
-        let has_majority = |group: &GroupId| {
-            let hosts = operator.hosts_of(*group);
-            hosts.iter().filter(|it| own.contains(it)).count() >= 2
-        };
-        let group = [GroupId(1), GroupId(2)]
-            .into_iter()
-            .find(|it| has_majority(it) == with_own_group)
-            .context("the queue groups share nodes")?;
         let mut declared = operator.hosts_of(group);
         let mut others: Vec<HostIndex> = operator.cluster.indexes().collect();
         others.retain(|it| !declared.contains(it));
@@ -143,6 +140,8 @@ impl Loss {
         });
         declared.sort_by_key(|it| !own.contains(it));
         let survivor = declared.pop().context("the group has no voters")?;
+        others.sort_by_key(|it| own.contains(it));
+        let bystander = *others.first().context("there is no other node")?;
         operator.contact = *others.last().context("there is no other node")?;
 
         let queue = operator.name_in(group)?;
@@ -160,7 +159,7 @@ impl Loss {
             queue,
             survivor,
             declared,
-            others,
+            bystander,
             request,
         })
     }
