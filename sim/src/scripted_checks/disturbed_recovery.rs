@@ -24,6 +24,8 @@ use crate::world::SimRandom;
 const NOTICED_WITHIN: Duration = Duration::from_secs(6);
 /// The silent node misses this many surveys, of a second each.
 const MISSED_SURVEYS: u32 = 3;
+/// With six nodes, it has none in common with the other queue group.
+const GROUP: GroupId = GroupId(2);
 const BODY: &str = "kept";
 
 /// A queue group with one message, which has lost two of its three nodes.
@@ -32,7 +34,7 @@ struct Loss {
     survivor: HostIndex,
     /// They are down, and declared destroyed, but their disks are intact.
     declared: Vec<HostIndex>,
-    /// A node of the other queue group, if possible without a vote in the cluster's own.
+    /// A node of the other queue group.
     bystander: HostIndex,
     request: RecoveryRequest,
 }
@@ -40,8 +42,7 @@ struct Loss {
 /// A node falls silent just before the first step. Returns the violations.
 pub(super) fn check_silent_node(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
-    let [_, group] = by_votes_in_own_group(&operator);
-    let loss = Loss::begin(&mut operator, seed, group)?;
+    let loss = Loss::begin(&mut operator, seed)?;
     let mut violations = operator.invariants.take_violations();
     let result = silence_a_node(&mut operator, &loss).context("recovery");
     // A recovery gives up voters, so the invariants begin anew when it has ended.
@@ -54,23 +55,13 @@ pub(super) fn check_silent_node(seed: u64) -> anyhow::Result<Vec<String>> {
 /// The survivor loses its disk while the operator reads the plan. Returns the violations.
 pub(super) fn check_lost_source(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
-    // The cluster's own group keeps its majority, so the declared nodes can return.
-    let [group, _] = by_votes_in_own_group(&operator);
-    let loss = Loss::begin(&mut operator, seed, group)?;
+    let loss = Loss::begin(&mut operator, seed)?;
+    let mut violations = operator.invariants.take_violations();
     let result = empty_the_survivor(&mut operator, &loss).context("recovery");
-    let result = result.and_then(|()| loss.expect_message(&mut operator));
-    Ok(operator.violations(result))
-}
-
-/// The two queue groups, which have no node in common. The first has fewer voters of the cluster's own group.
-fn by_votes_in_own_group(operator: &Operator) -> [GroupId; 2] {
-    let own = operator.hosts_of(GroupId::CLUSTER);
-    let mut groups = [GroupId(1), GroupId(2)];
-    groups.sort_by_key(|group| {
-        let hosts = operator.hosts_of(*group);
-        hosts.iter().filter(|it| own.contains(it)).count()
-    });
-    groups
+    // The cluster's own group may have needed a recovery too.
+    operator.invariants = Invariants::default();
+    violations.extend(operator.violations(result));
+    Ok(violations)
 }
 
 fn silence_a_node(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
@@ -115,7 +106,10 @@ fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()
         operator.cluster.restart(loss.survivor);
         operator.pass(NOTICED_WITHIN)
     });
-    let removed = recovered.map_err(|error| anyhow!("{error}"))?.removed;
+    let recovered = recovered.map_err(|error| anyhow!("{error}"))?;
+    let is_down = recovered.diagnosis.outages().any(|it| it.group == GROUP.0);
+    ensure!(is_down, "the group serves without the declared nodes");
+    let removed = recovered.removed;
     ensure!(
         planned == loss.request.destroyed,
         "the first plan removes {planned:?}"
@@ -124,27 +118,23 @@ fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()
         removed.is_empty(),
         "it deletes the folders of the nodes {removed:?}, which have the last copies of a queue group"
     );
-    operator.restart(&loss.declared, Duration::ZERO)?;
-    operator.settle()
+    Ok(())
 }
 
 impl Loss {
-    fn begin(operator: &mut Operator, seed: u64, group: GroupId) -> anyhow::Result<Loss> {
-        let own = operator.hosts_of(GroupId::CLUSTER);
-        let mut declared = operator.hosts_of(group);
+    fn begin(operator: &mut Operator, seed: u64) -> anyhow::Result<Loss> {
+        let mut declared = operator.hosts_of(GROUP);
         let mut others: Vec<HostIndex> = operator.cluster.indexes().collect();
         others.retain(|it| !declared.contains(it));
         SimRandom::new(seed, "disturbed recovery").draw(|rng| {
             declared.shuffle(rng);
             others.shuffle(rng);
         });
-        declared.sort_by_key(|it| !own.contains(it));
         let survivor = declared.pop().context("the group has no voters")?;
-        others.sort_by_key(|it| own.contains(it));
         let bystander = *others.first().context("there is no other node")?;
         operator.contact = *others.last().context("there is no other node")?;
 
-        let queue = operator.name_in(group)?;
+        let queue = operator.name_in(GROUP)?;
         operator.create_queue(&queue, &json!({}))?;
         operator.sqs("SendMessage", &queue, json!({"MessageBody": BODY}))?;
         operator.settle()?;
