@@ -16,7 +16,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-keys", &[]),
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
-    ("zonemq-test", &["zonemq-operator"]),
+    ("zonemq-test", &[]),
     ("zonemq-world", &["zonemq-faults"]),
     ("zonemq-faults", &[]),
     ("zonemq-filter", &[]),

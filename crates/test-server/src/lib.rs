@@ -18,8 +18,6 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use zonemq_operator::AdminRequest;
-
 use serde_json::Value;
 
 /// Why a server cannot be used.
@@ -134,8 +132,10 @@ impl Server {
     ///
     /// If the server does not respond.
     pub fn advance(&self, time: Duration) -> Result<(), Error> {
-        let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        self.post(&AdminRequest::advance_clock(millis))
+        self.post(
+            "/admin/clock/advance",
+            &format!("{{\"millis\":{}}}", time.as_millis()),
+        )
     }
 
     /// Deletes all queues and topics.
@@ -144,11 +144,10 @@ impl Server {
     ///
     /// If the server does not respond.
     pub fn reset(&self) -> Result<(), Error> {
-        self.post(&AdminRequest::reset())
+        self.post("/admin/reset", "")
     }
 
-    fn post(&self, request: &AdminRequest) -> Result<(), Error> {
-        let (path, json) = (&request.path, request.body());
+    fn post(&self, path: &str, json: &str) -> Result<(), Error> {
         let host = self.endpoint.trim_start_matches("http://");
         let mut connection = TcpStream::connect(host)?;
         write!(
