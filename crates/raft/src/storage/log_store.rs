@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::{Stream, stream};
 use in_memory::{Log, TAIL_BYTES, payload_bytes};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
@@ -288,7 +288,11 @@ impl RaftLogReader<TypeConfig> for LogStore {
         range: RB,
     ) -> impl Stream<Item = io::Result<LogEntry>> + OptionalSend {
         let (from, until) = bounds(&range);
-        self.abridged(from..until)
+        let (entries, error) = match self.abridged(from..until).await {
+            Ok(entries) => (entries, None),
+            Err(error) => (Vec::new(), Some(Err(error))),
+        };
+        stream::iter(entries.into_iter().map(Ok).chain(error))
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(

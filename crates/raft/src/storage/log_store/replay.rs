@@ -2,7 +2,7 @@
 //!
 //! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the whole
 //! log behind the snapshot, and even entries without payloads could take more memory than the state. So it gets only
-//! the entries for which it may hold a responder, and the last one. A *marker* stands for each run of entries between
+//! one step, the entries for which it may hold a responder, and the last one. A *marker* stands for each run of entries between
 //! them, which the state machine reads from the log itself. They are still there: a committed entry is removed only once
 //! a snapshot includes it.
 
@@ -10,7 +10,6 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, stream};
 use openraft::EntryPayload;
 use zonemq_bug_injection::{Limit, limit};
 
@@ -26,24 +25,27 @@ pub(crate) fn is_marker(entry: &LogEntry) -> bool {
 }
 
 impl LogStore {
-    /// These committed entries, with markers in place of most. Each range must follow the one before.
-    pub(super) fn abridged(&self, entries: Range<u64>) -> impl Stream<Item = io::Result<LogEntry>> {
+    /// These committed entries: the first step whole, which is usually all of them, and markers in place of most others.
+    /// Each range must follow the one before.
+    pub(super) async fn abridged(&self, entries: Range<u64>) -> io::Result<Vec<LogEntry>> {
+        let end = entries.end.min(self.locked().next_index());
+        let bytes = limit(Limit::BytesInAnApplyStep, STEP_BYTES);
+        let mut found = self.read(entries.start, end, bytes).await?;
+        let entries = found.last().map_or(end, |it| it.log_id.index + 1)..end;
         let mut whole = self.locked().take_proposed(&entries);
         let mut next = entries.start;
         let last = entries.last();
         whole.extend(last.filter(|last| whole.last() != Some(last)));
-        let items = whole.into_iter().flat_map(move |index| {
-            let marker =
-                (std::mem::replace(&mut next, index + 1) < index).then(|| (index - 1, true));
-            marker.into_iter().chain([(index, false)])
-        });
-        stream::iter(items).then(move |(index, is_marker)| async move {
-            let mut entry = self.step(index..index + 1).await?.swap_remove(0);
-            if is_marker {
-                entry.payload = EntryPayload::Normal(Payload(Bytes::new()));
+        for index in whole {
+            if next < index {
+                let mut marker = self.step(index - 1..index).await?.swap_remove(0);
+                marker.payload = EntryPayload::Normal(Payload(Bytes::new()));
+                found.push(marker);
             }
-            Ok(entry)
-        })
+            next = index + 1;
+            found.append(&mut self.step(index..next).await?);
+        }
+        Ok(found)
     }
 
     /// The first of these committed entries, at least one. Fails if they cannot be read.
@@ -62,7 +64,7 @@ impl LogStore {
 mod tests {
     use std::collections::BTreeSet;
 
-    use futures_util::TryStreamExt;
+    use futures_util::{TryStreamExt, stream};
     use openraft::RaftLogReader;
     use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
     use zonemq_queue::command::Command;
@@ -124,10 +126,8 @@ mod tests {
         let step = store.log.step(0..2002).await.unwrap();
         assert!(step.iter().map(payload_bytes).sum::<usize>() <= STEP_BYTES);
         let entries = collected(&mut store.log, 0..2002).await;
-        assert_eq!(
-            entries.iter().map(is_marker).collect::<Vec<_>>(),
-            [true, false]
-        );
+        let rest = entries[step.len()..].iter().map(is_marker);
+        assert_eq!(rest.collect::<Vec<_>>(), [true, false]);
 
         let entries = stream::iter(entries.into_iter().map(|it| Ok((it, None))));
         store.machine.apply(entries).await.unwrap();
@@ -139,24 +139,18 @@ mod tests {
     async fn every_own_proposal_that_is_still_in_the_log_is_handed_over_for_its_reply() {
         let node = TestNode::start().await;
         let mut log = node.store().await.log;
-        append(&mut log, 1, 1, 0..1).await;
-        append(&mut log, 2, 2, 1..10).await;
-        append(&mut log, 3, 1, 10..15).await;
-        let kept = LogId::new_term_index(3, 11);
+        append(&mut log, 2, 2, 0..1010).await;
+        append(&mut log, 3, 1, 1010..1015).await;
+        let kept = LogId::new_term_index(3, 1011);
         log.truncate_after(Some(kept)).await.unwrap();
-        append(&mut log, 4, 3, 12..20).await;
-        append(&mut log, 5, 1, 20..22).await;
+        append(&mut log, 4, 3, 1012..1020).await;
+        append(&mut log, 5, 1, 1020..1022).await;
+        append(&mut log, 6, 2, 1022..1030).await;
 
-        assert_eq!(collected(&mut log, 0..1).await, [entry(1, 0)]);
-        for (entries, expected) in [
-            (1..11, vec![10]),
-            (11..16, vec![11, 15]),
-            (16..22, vec![20, 21]),
-        ] {
-            let entries = collected(&mut log, entries).await;
-            let whole = entries.iter().filter(|it| !is_marker(it));
-            let indexes: Vec<u64> = whole.map(|it| it.log_id.index).collect();
-            assert_eq!(indexes, expected);
-        }
+        let entries = collected(&mut log, 0..1030).await;
+        let whole = entries.iter().filter(|it| !is_marker(it));
+        let indexes = whole.map(|it| it.log_id.index);
+        let beyond_a_step: Vec<u64> = indexes.filter(|it| *it >= 1000).collect();
+        assert_eq!(beyond_a_step, [1010, 1011, 1020, 1021, 1029]);
     }
 }
