@@ -192,7 +192,7 @@ impl Messages {
     }
 
     pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> + '_ {
-        self.by_key.iter().map(|(_, message)| message.content())
+        self.by_key.content_locations()
     }
 
     pub(crate) fn counts(&self) -> Counts {

@@ -74,13 +74,21 @@ impl<const N: usize> Columns<N> {
 
     /// One number. It takes no longer in a large table than in a small one.
     pub(crate) fn get(&self, row: usize, column: usize) -> u64 {
-        if self.used & 1 << column == 0 {
-            return 0;
-        }
-        let base = self.words[(self.used & ((1 << column) - 1)).count_ones() as usize];
-        let before = self.widths[..column].iter().map(|it| usize::from(*it));
-        let start = self.first_bit() + before.sum::<usize>() * usize::from(self.rows);
-        base.wrapping_add(self.read(start, row, self.widths[column]))
+        self.column(column)(row)
+    }
+
+    /// Finds a column once, for reading it in many rows.
+    pub(crate) fn column(&self, column: usize) -> impl Fn(usize) -> u64 + Copy {
+        let (base, start) = if self.used & 1 << column == 0 {
+            (0, 0)
+        } else {
+            let base = self.words[(self.used & ((1 << column) - 1)).count_ones() as usize];
+            let before = self.widths[..column].iter().map(|it| usize::from(*it));
+            let before = before.sum::<usize>() * usize::from(self.rows);
+            (base, self.first_bit() + before)
+        };
+        let width = self.widths[column];
+        move |row| base.wrapping_add(self.read(start, row, width))
     }
 
     pub(crate) fn row(&self, row: usize) -> [u64; N] {

@@ -182,10 +182,8 @@ impl FairOrder {
         let alone = self.alone.first().map(|key| (Position::of(key), key));
         let quiet = self.quiet.first();
         let quiet = quiet.and_then(|(_, name)| self.first_of(name));
-        let quiet = [alone, self.back.first(), quiet]
-            .into_iter()
-            .flatten()
-            .min();
+        let quiet = alone.into_iter().chain(self.back.first()).chain(quiet);
+        let quiet = quiet.min();
         if quiet.is_some() {
             return quiet;
         }

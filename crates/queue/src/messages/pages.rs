@@ -24,6 +24,7 @@ use super::stored_message::{DeadLetterHistory, StoredMessage};
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
 use crate::collections::memory::{MemoryCounter, allocation_bytes, tree_bytes};
 use crate::ids::MessageKey;
+use crate::message::ContentLocation;
 
 pub(crate) use open::Page;
 use packed::PackedMessages;
@@ -302,6 +303,12 @@ impl Pages {
     /// In order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
         self.pages_from(PageNumber(0)).flat_map(PageView::messages)
+    }
+
+    /// In the order of the keys.
+    pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> {
+        self.pages_from(PageNumber(0))
+            .flat_map(PageView::content_locations)
     }
 
     /// The messages after this key, or all, in order.

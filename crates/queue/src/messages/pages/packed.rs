@@ -207,8 +207,10 @@ impl PackedMessages {
         MessageId(id_of(ID.map(|it| self.columns.get(row, it))))
     }
 
-    pub(super) fn content(&self, row: usize) -> ContentLocation {
-        content_of([INDEX, OFFSET, LENGTH].map(|it| self.columns.get(row, it)))
+    /// Returns the location of the content in a row.
+    pub(super) fn contents(&self) -> impl Fn(usize) -> ContentLocation + Copy {
+        let [index, offset, length] = [INDEX, OFFSET, LENGTH].map(|it| self.columns.column(it));
+        move |row| content_of([index(row), offset(row), length(row)])
     }
 
     pub(super) fn sent_at(&self, row: usize) -> Millis {

@@ -104,6 +104,8 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn assert_holds(pages: &Pages, expected: &BTreeMap<MessageKey, StoredMessage>) {
     assert_eq!(pages.len(), expected.len() as u64);
+    let contents = expected.values().map(|it| it.content);
+    assert!(pages.content_locations().eq(contents));
     let expected = expected
         .iter()
         .map(|(key, message)| (*key, Cow::Borrowed(message)));

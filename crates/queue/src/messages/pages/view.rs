@@ -37,7 +37,7 @@ impl<'p> MessageView<'p> {
     pub(crate) fn content(self) -> ContentLocation {
         match self {
             Self::Open(message) => message.content,
-            Self::Packed(messages, row, _) => messages.content(row),
+            Self::Packed(messages, row, _) => messages.contents()(row),
         }
     }
 
@@ -91,6 +91,15 @@ impl<'p> PageView<'p> {
         keys_in(self.number.0, self.occupied()).filter_map(move |key| {
             let open = self.open.and_then(|it| it.view(key));
             Some((key, open.or_else(|| self.packed?.view(key))?))
+        })
+    }
+
+    /// In order. Each compaction reads them for all messages, so the columns are found only once.
+    pub(super) fn content_locations(self) -> impl Iterator<Item = ContentLocation> {
+        let packed = self.packed.map(|it| it.messages.contents());
+        self.messages().map(move |it| match (it.1, packed) {
+            (MessageView::Packed(_, row, _), Some(contents)) => contents(row),
+            (message, _) => message.content(),
         })
     }
 
