@@ -100,7 +100,7 @@ groups:
           summary: >-
             Messages take {{ $value | humanizePercentage }} of the memory that {{ $labels.instance }} has for them. Largest queues:
             {{- range printf "topk(5, sum by (queue) (zonemq_messages{instance=%q}))" $labels.instance | query }} {{ .Labels.queue }}{{ end }}
-          action: "From 80%, sends to the largest queues are refused. Consume or purge them, or restart the nodes with a larger memory budget."
+          action: "From 80%, sends to the largest queues are refused, or slowed down while they are being consumed. Consume or purge them, or restart the nodes with a larger memory budget."
 
       - alert: ZonemqSendsAreThrottled
         expr: sum by (job) (rate(zonemq_requests_total{outcome=~"RequestThrottled|Throttling"}[5m])) > 0

@@ -19,7 +19,7 @@ tests:
           - exp_labels: { severity: ticket, job: a, instance: n1 }
             exp_annotations:
               summary: "Messages take 65% of the memory that n1 has for them. Largest queues: audit mail"
-              action: "From 80%, sends to the largest queues are refused. Consume or purge them, or restart the nodes with a larger memory budget."
+              action: "From 80%, sends to the largest queues are refused, or slowed down while they are being consumed. Consume or purge them, or restart the nodes with a larger memory budget."
     promql_expr_test:
       - { expr: &pages 'count by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 19m }
       - { expr: *pages, eval_time: 20m, exp_samples: [{ labels: '{alertname="ZonemqMemoryIsFull"}', value: 1 }] }
