@@ -1,17 +1,20 @@
-// Draws the pictures of the manual: console.png, a dead letter in the console; sandbox.png, two nodes against three; and
-// replay.svg, the moment of a lesson at which an isolated leader has a message that no other node has.
+// Draws the pictures of the manual: overview.png, a busy shop in the console; console.png, one of its dead letters;
+// sandbox.png, two nodes against three; and replay.svg, the moment of a lesson at which an isolated leader has a message
+// that no other node has.
 // Needs the variables ZONEMQ_BIN, ZONEMQ_SANDBOX_PAGE and CHROMIUM, and playwright-core in NODE_PATH, as scripts/test sets them.
 //
-//   node tests/browser/picture.js docs
+//   node tests/browser/picture.js docs                 all pictures
+//   node tests/browser/picture.js docs overview.png    only these
 
 const { execFileSync } = require("node:child_process");
 const { mkdtempSync, rmSync, writeFileSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
+const { setTimeout } = require("node:timers/promises");
 const { pathToFileURL } = require("node:url");
 const { online, openAt, start, stop } = require("./browser");
 const { Cluster } = require("./cluster");
-const { openShop } = require("./shop");
+const { openShop, trade } = require("./shop");
 const { act, idle } = require("./student");
 
 // The attributes that make the picture independent of the page.
@@ -58,21 +61,35 @@ function drawing(looks) {
   return new XMLSerializer().serializeToString(copy);
 }
 
-async function drawConsole(path) {
+async function inShop(draw) {
   const cluster = new Cluster();
   cluster.start();
   try {
     await online(true);
-    const page = await cluster.open(`queue=orders-dlq&message=${await openShop(cluster)}`, {
-      height: 680,
-    });
-    for (const part of ["#life li", "#messages tbody tr", "#queue-list .bad"])
-      await page.locator(part).first().waitFor();
-    await page.screenshot({ path });
+    await draw(cluster, await openShop(cluster));
   } finally {
     cluster.stop();
   }
 }
+
+const drawOverview = (path) =>
+  inShop(async (cluster) => {
+    // Longer than the time over which the nodes average their rates.
+    const traffic = trade(cluster, 45);
+    await setTimeout(40_000);
+    const page = await cluster.open("overview", { height: 440 });
+    await page.locator("#flows tbody tr").first().waitFor();
+    await page.screenshot({ path });
+    await traffic;
+  });
+
+const drawConsole = (path) =>
+  inShop(async (cluster, deadLetter) => {
+    const page = await cluster.open(`queue=orders-dlq&message=${deadLetter}`, { height: 680 });
+    for (const part of ["#life li", "#messages tbody tr", "#queue-list .bad"])
+      await page.locator(part).first().waitFor();
+    await page.screenshot({ path });
+  });
 
 async function drawSandbox(path) {
   const page = await openAt(pathToFileURL(process.env.ZONEMQ_SANDBOX_PAGE).href, { height: 800 });
@@ -83,12 +100,11 @@ async function drawSandbox(path) {
   await page.screenshot({ path });
 }
 
-async function main(docs) {
+async function drawReplay(path) {
   const folder = mkdtempSync(join(tmpdir(), "zonemq-picture-"));
   const lecture = join(folder, "lecture.html");
   try {
     execFileSync(process.env.ZONEMQ_BIN, ["learn", "--lecture", lecture]);
-    await start();
     const page = await openAt(`${pathToFileURL(lecture).href}#minority/1`);
     await page.locator(".lesson button.filled").click();
     const replay = page.locator(".lesson > .played");
@@ -105,13 +121,27 @@ async function main(docs) {
       return message !== undefined && wall.x - message.x < 22;
     };
     while (!(await page.evaluate(isNear))) await slider.press("ArrowRight");
-    writeFileSync(join(docs, "replay.svg"), `${await page.evaluate(drawing, LOOKS)}\n`);
-    await drawSandbox(join(docs, "sandbox.png"));
-    await drawConsole(join(docs, "console.png"));
+    writeFileSync(path, `${await page.evaluate(drawing, LOOKS)}\n`);
   } finally {
-    await stop();
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-main(process.argv[2]);
+const PICTURES = {
+  "replay.svg": drawReplay,
+  "sandbox.png": drawSandbox,
+  "console.png": drawConsole,
+  "overview.png": drawOverview,
+};
+
+async function main(docs, ...names) {
+  await start();
+  try {
+    for (const name of names.length > 0 ? names : Object.keys(PICTURES))
+      await PICTURES[name](join(docs, name));
+  } finally {
+    await stop();
+  }
+}
+
+main(...process.argv.slice(2));

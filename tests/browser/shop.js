@@ -1,5 +1,7 @@
 // The queues and topics of a small shop, for tests of how the console looks and for the picture of the manual.
 
+const { setTimeout } = require("node:timers/promises");
+
 const TOPIC = "arn:aws:sns:us-east-1:000000000000:order-events";
 
 async function sns(cluster, Action, parameters) {
@@ -56,4 +58,50 @@ async function openShop(cluster) {
   return JSON.parse(cluster.zonemq("peek", "orders-dlq", "--json")).messages[1].id;
 }
 
-module.exports = { openShop, sns, TOPIC };
+// Customers order for so many seconds, and workers handle all queues. The worker for shipping is too slow.
+async function trade(cluster, seconds) {
+  const end = Date.now() + 1000 * seconds;
+  const urlOf = (name) => cluster.address(`/000000000000/${name}`);
+  const every = async (millis, step) => {
+    for (let number = 0; Date.now() < end; number += 1)
+      await Promise.all([step(number), setTimeout(millis)]);
+  };
+  const order = (number) =>
+    cluster.sqs("SendMessage", { QueueUrl: urlOf("orders"), MessageBody: `order ${number}` });
+  const pay = (number) =>
+    cluster.sqs("SendMessage", {
+      QueueUrl: urlOf("payments.fifo"),
+      MessageBody: `payment ${number}`,
+      MessageGroupId: `c-${number % 20}`,
+      MessageDeduplicationId: `${number}`,
+    });
+  const announce = (number) =>
+    sns(cluster, "Publish", {
+      TopicArn: TOPIC,
+      Message: `order ${number}`,
+      "MessageAttributes.entry.1.Name": "kind",
+      "MessageAttributes.entry.1.Value.DataType": "String",
+      "MessageAttributes.entry.1.Value.StringValue": "placed",
+      "MessageAttributes.entry.2.Name": "total",
+      "MessageAttributes.entry.2.Value.DataType": "Number",
+      "MessageAttributes.entry.2.Value.StringValue": `${(number * 37) % 150}`,
+    });
+  const work = (name, millis) =>
+    every(0, async () => {
+      const QueueUrl = urlOf(name);
+      const request = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1 };
+      const { Messages = [] } = await cluster.sqs("ReceiveMessage", request);
+      await setTimeout(millis);
+      const Entries = Messages.map(({ ReceiptHandle }, at) => ({ Id: `${at}`, ReceiptHandle }));
+      if (Entries.length > 0) await cluster.sqs("DeleteMessageBatch", { QueueUrl, Entries });
+    });
+  await Promise.all([
+    every(25, order),
+    every(40, pay),
+    every(40, announce),
+    ...["orders", "payments.fifo", "audit", "billing"].map((name) => work(name, 100)),
+    work("shipping", 600),
+  ]);
+}
+
+module.exports = { openShop, sns, TOPIC, trade };
