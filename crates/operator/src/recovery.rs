@@ -134,6 +134,13 @@ pub async fn finish_recovery<S: Session>(session: &mut S) -> Outcome<Recovered, 
     recovery.execute(&plan).await
 }
 
+/// Whether a group is led without a majority of voters that have its data. Voters that have just returned with empty disks
+/// respond, and their leader does not notice at once that it has lost them.
+fn may_lose_a_leader(diagnosis: &Diagnosis) -> bool {
+    let mut serving = diagnosis.groups.iter().filter(|it| it.state.serves());
+    serving.any(|it| !it.members.is_majority(|node| it.current.contains(&node)))
+}
+
 struct Recovery<'s, S> {
     session: &'s mut S,
     /// The request for a plan, which changes nothing.
@@ -211,7 +218,8 @@ impl<'s, S: Session> Recovery<'s, S> {
         let request = AdminRequest::recovery(&self.request);
         loop {
             let plan = self.ask(&request).await?;
-            if plan.is_complete() || self.session.now() >= until {
+            let is_settled = plan.is_complete() && !may_lose_a_leader(&plan.diagnosis);
+            if is_settled || self.session.now() >= until {
                 return Ok(plan);
             }
             self.pause().await?;

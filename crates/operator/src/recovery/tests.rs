@@ -122,6 +122,22 @@ fn destroyed_node_that_responds_ends_the_recovery_at_once() {
 }
 
 #[test]
+fn recovery_waits_for_a_leader_to_notice_that_its_voters_have_empty_disks() {
+    let mut still_led: RecoveryPlan = serde_json::from_str(&plan(None)).unwrap();
+    let group = json!({
+        "group": 1,
+        "state": "degraded",
+        "leader": 1,
+        "members": {"voters": [[1, 2, 4]], "learners": []},
+        "current": [1],
+    });
+    still_led.diagnosis.groups = vec![serde_json::from_value(group).unwrap()];
+    let answers = [json!(still_led).to_string(), plan(Some(1)), plan(None)];
+    let recovered = Script::answering(answers.map(Ok)).run().unwrap();
+    assert!(!recovered.was_needless);
+}
+
+#[test]
 fn lasting_refusal_ends_the_recovery_with_its_sentence() {
     let refusals = std::iter::repeat_n(refusal(Some(RefusalCode::NotDeclared), "silent"), 100);
     let mut script = Script::answering([Ok(plan(Some(1)))].into_iter().chain(refusals));
