@@ -12,6 +12,7 @@ use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
+use zonemq_queue::ids::RequestId;
 use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::TopicError;
@@ -131,11 +132,9 @@ impl LeaderService {
             self.ensure_current().await?;
         }
         if let Some(by) = by {
-            if let Some(refusal) = self.refusal(&by, &request.command) {
-                if policies_apply {
-                    // A deposed leader does not know of a permission that its successor has added.
-                    self.confirm_leadership().await?;
-                }
+            if let Some(refusal) = self.refusal(&by, &request.command)
+                && (!policies_apply || Box::pin(self.may_deny(request.id)).await?)
+            {
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
             let changes = request.command.changes_queues();
@@ -173,6 +172,17 @@ impl LeaderService {
             self.message_counters.count(counted, reply, now);
         }
         Ok(reply)
+    }
+
+    /// Whether a request that the policies do not allow has had no effect. If an earlier attempt was executed while they
+    /// allowed it, the request gets that reply.
+    async fn may_deny(&self, id: RequestId) -> Result<bool, ProposeError> {
+        // A deposed leader does not know of a permission that its successor has added.
+        self.confirm_leadership().await?;
+        let logged = self.group.status().last_log_index;
+        self.group.until_applied(logged).await;
+        // The id of a resumable receive comes from outside of the nodes, and so proves nothing about the caller.
+        Ok(id.is_resumable() || !self.has_reply(id))
     }
 
     pub(super) fn counted(&self, command: &Command) -> Option<CountedRequest> {
