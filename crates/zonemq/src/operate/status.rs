@@ -66,11 +66,8 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
                 for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them."))
             );
         }
-        // A node that a fault has stopped needs no replacement.
-        let stopped = local
-            .iter()
-            .flat_map(|(folder, _)| stopped_nodes::read(folder).stopped);
-        let stopped: Vec<u64> = stopped.flat_map(|it| it.nodes).collect();
+        // A node that a fault has stopped needs no replacement, as long as it has its data.
+        let stopped = local.as_ref().map_or_else(Vec::new, stopped_with_data);
         status
             .diagnosis
             .next_steps
@@ -84,6 +81,15 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// The nodes of a local cluster that a fault has stopped, and whose folders still exist.
+fn stopped_with_data((folder, cluster): &(DataFolder, Cluster)) -> Vec<u64> {
+    let faults = stopped_nodes::read(folder).stopped;
+    let nodes = cluster.nodes.iter().filter(|node| {
+        faults.iter().any(|it| it.nodes.contains(&node.id)) && folder.node_folder(node).exists()
+    });
+    nodes.map(|node| node.id).collect()
 }
 
 /// Where the router of a running local cluster passes requests, in a sentence.
