@@ -93,10 +93,11 @@ class Reader:
 
 @pytest.fixture
 def reader(tmp_path):
-    """A new one, whose cluster is gone afterwards."""
+    """A new one, whose clusters are gone afterwards."""
     reader = Reader(tmp_path)
     yield reader
-    reader.types("if [ -e .zonemq ]; then zonemq down; fi")
+    for setup in tmp_path.glob("*/setup.json"):
+        reader.types(f"zonemq down --data {setup.parent.name}")
 
 
 def test_the_quick_start_of_the_readme_works_as_printed(reader):
@@ -130,8 +131,9 @@ def test_commands_work_as_printed(reader, name):
 def test_the_chaos_examples_print_the_output_that_the_manual_shows(reader, name, block):
     page = PAGES[name]
     printed = reader.types(blocks(page, "sh")[0]).replace("\r", "")
+    # A function is reported as paused if the test is slow to start its server.
     stable = [
-        re.sub(r"in \d+ s|message [0-9a-f]{8}", "", text)
+        re.sub(r"in \d+ s|message [0-9a-f]{8}|zonemq: function \w+: (paused|resumed).*\n", "", text)
         for text in (blocks(page, "text")[block], printed)
     ]
     assert stable[1].startswith(stable[0]), printed
