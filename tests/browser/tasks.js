@@ -16,8 +16,11 @@ describe("tasks", () => {
   // Opens the console, and clicks the links and buttons with these names.
   async function afterClicks(...names) {
     const page = await cluster.open("", { height: 800 });
-    for (const name of names)
+    for (const name of names) {
       await page.getByRole("link", { name }).or(page.getByRole("button", { name })).first().click();
+      // The overview has links of the same names, and a click would wait for one that is about to be hidden.
+      await page.locator("#overview").waitFor({ state: "hidden" });
+    }
     return page;
   }
 
