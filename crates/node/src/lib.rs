@@ -6,6 +6,10 @@
 // The future of a request nests all layers down to openraft.
 #![recursion_limit = "256"]
 
+// For the file that the unit tests share with those in `tests/`.
+#[cfg(test)]
+extern crate self as zonemq_node;
+
 // Assembly.
 mod node;
 

@@ -476,3 +476,6 @@ fn rules_upgrade(config: &NodeConfig, settled: watch::Sender<bool>) -> RulesUpgr
         settled,
     }
 }
+
+#[cfg(test)]
+mod tests;

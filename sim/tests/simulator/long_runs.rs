@@ -9,12 +9,6 @@ fn each_pair_of_features_meets_on_one_queue_of_a_drawn_application() {
     assert!(text.contains("136 of 136 pairs"), "{text}");
 }
 
-/// With this seed, a guest loses a permission while its receive waits for the majority of an isolated leader.
-#[test]
-fn request_that_has_taken_effect_is_not_denied_when_its_node_repeats_it() {
-    simulate(0, &["run", "applications", "--seed", "220418699"]);
-}
-
 #[test]
 fn every_kind_of_fault_takes_effect() {
     let text = simulate(0, &["faults"]);

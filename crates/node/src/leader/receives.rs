@@ -322,8 +322,8 @@ impl LeaderService {
             }
             let request = self.fitted(poll.request.clone());
             match poll.by.as_ref().and_then(|by| self.refusal(by, command)) {
-                Some(refusal) => Ok(Err(refusal)),
-                None => self.group.propose_unread(request).await,
+                Some(refusal) if Box::pin(self.may_deny(request.id)).await? => Ok(Err(refusal)),
+                _ => self.group.propose_unread(request).await,
             }
         };
         let reply = self.after_receive(queue, reply).await?;

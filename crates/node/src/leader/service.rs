@@ -176,7 +176,7 @@ impl LeaderService {
 
     /// Whether a request that the policies do not allow has had no effect. If an earlier attempt was executed while they
     /// allowed it, the request gets that reply.
-    async fn may_deny(&self, id: RequestId) -> Result<bool, ProposeError> {
+    pub(super) async fn may_deny(&self, id: RequestId) -> Result<bool, ProposeError> {
         // A deposed leader does not know of a permission that its successor has added.
         self.confirm_leadership().await?;
         let logged = self.group.status().last_log_index;

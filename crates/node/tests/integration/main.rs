@@ -1,6 +1,7 @@
 //! Tests that queues and topics in several queue groups behave as one service. The simulator tests them with faults.
 
 mod cluster;
+mod config;
 
 use std::time::Duration;
 
