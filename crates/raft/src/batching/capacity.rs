@@ -121,12 +121,16 @@ impl Window {
 
     /// How long commits should take at most. The base time includes the load of other groups on the same disks, and a
     /// request can need several commits. So more than an eighth of the timeout is allowed only if all commits are slow.
-    /// An entry that has to wait for a running sync takes twice as long as the quickest.
     fn target(&self) -> Duration {
-        // The recent commits of a probing window may be from before the disks became slow.
-        let recent = self.recent.into_iter().filter(|_| !self.is_probing);
-        let quickest = recent.fold(self.base_time, Duration::min);
-        let longest = (quickest * 5 / 2).clamp(self.request_timeout / 8, self.request_timeout / 4);
+        let allowed = if self.is_probing {
+            // An entry that has to wait for a running sync takes twice as long as the quickest. The recent commits may
+            // be from before the disks became slow.
+            self.base_time * 5 / 2
+        } else {
+            // With more, groups that share a disk would each raise their target by the load of the others.
+            self.recent.into_iter().fold(self.base_time, Duration::min) * 4 / 3
+        };
+        let longest = allowed.clamp(self.request_timeout / 8, self.request_timeout / 4);
         (self.base_time * SLOWDOWN.0 + SLOWDOWN.1).min(longest)
     }
 
@@ -244,6 +248,17 @@ mod tests {
         window.committed(now, Duration::from_millis(250), 1 << 20, false);
         window.committed(now, Duration::from_millis(50), 1 << 20, false);
         assert_eq!(window.work(), 1 << 20);
+    }
+
+    #[test]
+    fn slow_commits_of_other_groups_raise_the_target_only_while_probing() {
+        let mut window = Window::new(Duration::from_secs(10));
+        for _ in 0..RECENT_COMMITS {
+            window.committed(Instant::now(), Duration::from_millis(800), 100, true);
+        }
+        assert_eq!(window.target(), Duration::from_millis(1_250));
+        window.is_probing = true;
+        assert_eq!(window.target(), Duration::from_secs(2));
     }
 
     #[test]
