@@ -2,6 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { join } = require("node:path");
+const { setTimeout } = require("node:timers/promises");
 const { pathToFileURL } = require("node:url");
 const { describe, test } = require("node:test");
 const { barriers } = require("./accessibility");
@@ -160,8 +161,15 @@ describe("lessons", () => {
   };
 
   for (const [lesson, expected] of Object.entries(LESSONS)) {
-    test(`${lesson} runs to its end, shows the expected results, and cleans up`, async () => {
+    test(`${lesson} runs to its end, shows the expected results, and cleans up`, async (t) => {
       const page = await open("learn");
+      // That heals its faults, so that one failure does not fail the other lessons.
+      t.after(() => page.close());
+      // A slow connection, which shifts the times of the page against those of the nodes.
+      if (lesson === "minority")
+        await page.route("**/console/recording?*", (route) =>
+          setTimeout(200).then(() => route.continue()),
+        );
       await page.locator(`#lessons a[href='#learn=${lesson}']`).click();
       const steps = await stepsOf(page, lesson);
       const seen = [];

@@ -1,7 +1,7 @@
 // Tells in a recording what the clients of a lesson have sent and received, and by which name each entry is known.
 
-// By how much times of the page may be later than those of the nodes.
-const LATE_MICROS = 50_000;
+// By how much times of the page may differ from those of the nodes, if requests take no time.
+const SLACK_MICROS = 50_000;
 
 const ANSWERS = { acknowledged: "confirmed", unknown: "no answer" };
 
@@ -17,16 +17,16 @@ function appendedDuring({ entries, completeFrom }) {
 }
 
 // Names each entry by the message that it has. A message that was sent once more by its node has several entries.
-function nameEntries(appended, sends, names) {
+function nameEntries(appended, sends, names, lateMicros) {
   const named = new Set();
   for (const [key, entry] of appended) {
     if (names.has(key)) continue;
     const isOf = ({ queue, began }) =>
-      entry.command === `SendMessages ${queue}` && began - LATE_MICROS <= entry.at;
+      entry.command === `SendMessages ${queue}` && began - lateMicros - SLACK_MICROS <= entry.at;
     const isNew = (send) =>
       !named.has(send) &&
       isOf(send) &&
-      (send.answer === "waiting" || entry.at <= send.ended + LATE_MICROS);
+      (send.answer === "waiting" || entry.at <= send.ended + SLACK_MICROS);
     const send = sends.find(isNew) ?? sends.findLast(isOf);
     if (send === undefined) continue;
     named.add(send);
@@ -39,8 +39,9 @@ const quoted = (body) => `“${body}”`;
 
 // A send is { queue, body, through, answer, began, ended }, a receive { through, bodies, began, ended }, with times in
 // microseconds of the recording. Those of earlier steps have ended before it: their entries may be written again.
-export function addCalls(recording, { sends, receives }, names) {
-  nameEntries(appendedDuring(recording), sends, names);
+// The times may be up to `lateMicros` too late.
+export function addCalls(recording, { sends, receives }, names, lateMicros = 0) {
+  nameEntries(appendedDuring(recording), sends, names, lateMicros);
   recording.names = names;
   recording.isLesson = true;
   const add = (through, call) => {

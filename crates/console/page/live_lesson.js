@@ -93,7 +93,8 @@ export class LiveLesson {
   async recorded(since) {
     const asked = performance.now();
     const recording = await record(asked - since + BEFORE_MILLIS);
-    // The node ends the recording when it has read the request, so these times are slightly late.
+    // The node ends the recording when it has read the request, so these times are late by a part of its round trip.
+    const roundTripMicros = (performance.now() - asked) * 1000;
     const at = (moment) => recording.end - (asked - moment) * 1000;
     const told = (calls) =>
       calls
@@ -109,7 +110,7 @@ export class LiveLesson {
       receives: onNodesClock(told(receives), recording, this.room),
       changes: told(changes),
     };
-    addCalls(recording, calls, names);
+    addCalls(recording, calls, names, roundTripMicros);
     this.story?.add(recording, asked * 1000 - recording.end, calls);
     recording.hiddenEntries = this.room === null ? Infinity : this.hiddenEntries;
     recording.shows = this.lesson.shows ?? recording.shows;
