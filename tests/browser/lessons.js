@@ -163,7 +163,7 @@ describe("lessons", () => {
   for (const [lesson, expected] of Object.entries(LESSONS)) {
     test(`${lesson} runs to its end, shows the expected results, and cleans up`, async (t) => {
       const page = await open("learn");
-      // That heals its faults, so that one failure does not fail the other lessons.
+      // Closing the page heals its faults, so that one failure does not fail the other lessons.
       t.after(() => page.close());
       // A slow connection, which shifts the times of the page against those of the nodes.
       if (lesson === "minority")

@@ -1,6 +1,6 @@
 // Tells in a recording what the clients of a lesson have sent and received, and by which name each entry is known.
 
-// By how much times of the page may differ from those of the nodes, if requests take no time.
+// The tolerated difference between times of the page and of the nodes, apart from the delay of the network.
 const SLACK_MICROS = 50_000;
 
 const ANSWERS = { acknowledged: "confirmed", unknown: "no answer" };

@@ -127,7 +127,7 @@ impl Window {
             // be from before the disks became slow.
             self.base_time * 5 / 2
         } else {
-            // With more, groups that share a disk would each raise their target by the load of the others.
+            // With a larger factor, groups that share a disk would keep raising each other's targets.
             self.recent.into_iter().fold(self.base_time, Duration::min) * 4 / 3
         };
         let longest = allowed.clamp(self.request_timeout / 8, self.request_timeout / 4);
