@@ -59,6 +59,16 @@ async fn backup_of_format_16_is_restored_whole() {
     check_backup(&unpack(16), "recorded.backup", 16).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_18_opens_whole() {
+    check(18).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_format_18_is_restored_whole() {
+    check_backup(&unpack(18), "recorded.backup", 18).await;
+}
+
 fn unpack(format: u32) -> TempDir {
     let home = tempfile::tempdir().expect("a folder");
     let archive = format!("../../tests/earlier-data/format-{format}.tar.gz");
