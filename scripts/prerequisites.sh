@@ -20,6 +20,7 @@ prerequisites_of() {
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
+    fuzz) echo c++ ;;
     upgrade) echo history python ;;
     workflows) echo micromamba ;;
     terraform | macos) echo python micromamba ;;
@@ -44,6 +45,7 @@ describe_if_missing() {
     case $1 in
     rust) has_rust || echo "Rust $(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml) or newer: see https://rustup.rs" ;;
     cc) ${CC:-cc} --version >&2 || echo "a C compiler: apt install build-essential" ;;
+    c++) ${CXX:-c++} --version >&2 || echo "a C++ compiler: apt install build-essential" ;;
     rustfmt) cargo fmt --version >&2 || echo "rustfmt: rustup component add rustfmt" ;;
     clippy) cargo clippy --version >&2 || echo "clippy: rustup component add clippy" ;;
     python)

@@ -25,6 +25,7 @@ jobs:
           - { name: clusters, suites: unit end-to-end outages }
           - { name: simulator, suites: simulator instructions long-runs seeds }
           - { name: bugs, suites: bugs }
+          - { name: fuzz, suites: fuzz }
           - { name: clients, suites: boto3 node clients chaos combinations regional }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
           - { name: guest, suites: guest, needs_root: true }
