@@ -44,6 +44,10 @@ pub(crate) struct Message {
     /// When it was first known to be in the queue.
     pub(crate) stored: Option<u64>,
     pub(crate) deliveries: Vec<u64>,
+    /// When the visibility timeout of its last delivery ends, if that is known.
+    hidden_until: Option<u64>,
+    /// How long it was visible again before its last delivery.
+    redelivery_wait: u64,
     /// When a receiver first tried to delete it.
     pub(crate) done: Option<u64>,
     /// When it was deleted, or became a dead letter.
@@ -95,13 +99,25 @@ impl MessageLog {
         let message = self.message(message);
         message.is_there_at(at);
         message.deliveries.push(at);
+        let visible_since = message.hidden_until.take();
+        message.redelivery_wait = visible_since.map_or(0, |since| at.saturating_sub(since));
         message.left.take_if(|_| !message.is_gone);
+    }
+
+    fn message_of_handle(&mut self, handle: impl Hash) -> Option<&mut Message> {
+        self.messages.get_mut(self.by_handle.get(&key(handle))?)
+    }
+
+    /// A receive or a change of the visibility has hidden a delivered message until this time.
+    pub fn hidden(&mut self, handle: impl Hash, until: u64) {
+        if let Some(message) = self.message_of_handle(handle) {
+            message.hidden_until = Some(until);
+        }
     }
 
     /// A delete has ended.
     pub fn deleted(&mut self, handle: impl Hash, deletion: Deletion, at: u64) {
-        let message = self.by_handle.get(&key(handle));
-        if let Some(message) = message.and_then(|it| self.messages.get_mut(it)) {
+        if let Some(message) = self.message_of_handle(handle) {
             message.done.get_or_insert(at);
             if deletion != Deletion::Refused {
                 message.left.get_or_insert(at);
@@ -119,14 +135,12 @@ impl MessageLog {
         }
     }
 
-    /// A message is in a dead-letter queue at this time. It is taken to have moved when its next delivery was due.
-    pub fn found_dead(&mut self, message: impl Hash, visibility_timeout: u64, at: u64) {
-        let moved = match self.message(&message).deliveries[..] {
-            [.., before, last] => last + last.saturating_sub(before),
-            [only] => only + visibility_timeout,
-            [] => at,
-        };
-        self.dead(message, moved.min(at));
+    /// A message is in a dead-letter queue at this time. It is taken to have moved when its next delivery was due: after
+    /// it was [hidden](Self::hidden), and has then waited as long as for its last delivery.
+    pub fn found_dead(&mut self, message: impl Hash, at: u64) {
+        let found = self.message(&message);
+        let due = found.hidden_until.map(|it| it + found.redelivery_wait);
+        self.dead(message, due.map_or(at, |due| due.min(at)));
     }
 
     /// The queue still has a message at the end, which it has stored at this time.

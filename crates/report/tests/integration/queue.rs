@@ -127,8 +127,9 @@ fn share_of_dead_letters_leaves_out_the_messages_whose_failures_are_still_queued
         let at = number * SECOND;
         log.sent(number, number, at);
         log.delivered(number, number, at);
+        log.hidden(number, at + 15 * SECOND);
         match number % 2 {
-            0 => log.found_dead(number, 15 * SECOND, u64::MAX),
+            0 => log.found_dead(number, u64::MAX),
             _ => log.deleted(number, Deletion::Accepted, at),
         }
     }

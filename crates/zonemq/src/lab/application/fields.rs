@@ -32,6 +32,16 @@ pub(super) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
         .collect()
 }
 
+/// The value of an attribute that a request gives to its queue.
+pub(super) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> {
+    if let Ok(json) = serde_json::from_slice::<Value>(request.body()) {
+        return text(&json["Attributes"][name]);
+    }
+    let [names, values] = ["Name", "Value"].map(|it| of_request(request, it));
+    let mut attributes = names.into_iter().zip(values);
+    attributes.find_map(|(it, value)| (it == name).then_some(value))
+}
+
 /// The name of the queue of a request; empty if it has none.
 pub(super) fn queue(request: &Request<Bytes>) -> String {
     let url = of_request(request, "QueueUrl").pop();
@@ -74,8 +84,15 @@ pub(super) fn of_entries(response: &[u8], list: &str, name: &str) -> Vec<String>
 
 fn of_json(json: &Value, list: &str, name: &str) -> Vec<String> {
     let objects = json[list].as_array().into_iter().flatten().chain([json]);
-    let values = objects.filter_map(|it| it[name].as_str());
-    values.map(str::to_owned).collect()
+    objects.filter_map(|it| text(&it[name])).collect()
+}
+
+fn text(json: &Value) -> Option<String> {
+    match json {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
 }
 
 /// The text that was published, if a body is the envelope of a topic; otherwise the body.

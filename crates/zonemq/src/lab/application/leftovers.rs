@@ -30,7 +30,7 @@ pub(super) struct QueueCount {
     pub(super) dead_letter_sources: Vec<String>,
     /// In microseconds, if it has a dead-letter queue and the messages were asked for.
     #[serde(skip)]
-    pub(super) visibility_timeout: u64,
+    pub(super) visibility_timeout: Option<u64>,
     /// The messages themselves, if they were asked for.
     #[serde(skip)]
     pub(super) found: Vec<Leftover>,
@@ -90,7 +90,7 @@ pub(super) async fn of(
         let seconds = fields::of_messages(response.text.as_bytes(), "Value")
             .pop()
             .and_then(|it| it.parse().ok());
-        queue.visibility_timeout = micros(Duration::from_secs(seconds.unwrap_or(0)));
+        queue.visibility_timeout = seconds.map(|it| micros(Duration::from_secs(it)));
     }
     for queue in queues.iter_mut().filter(|it| it.messages() > 0) {
         let mut after = String::new();

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use ::http::Request;
+use bytes::Bytes;
 use zonemq_node::Exchange;
 use zonemq_recording::micros;
 use zonemq_report::{Call, CallEnd, Deletion, DueSends, Measurements, MessageLog};
@@ -17,6 +19,8 @@ pub(super) const MAX_MEASURED: usize = 500_000;
 const MIN_PACE: u64 = 1_000;
 /// The command is outside of all zones.
 const ZONE: &str = "app";
+/// The default of SQS, in microseconds.
+const DEFAULT_VISIBILITY_TIMEOUT: u64 = 30_000_000;
 
 /// The requests of an application.
 #[derive(Debug, Default)]
@@ -43,12 +47,31 @@ struct SendCall {
     is_acknowledged: bool,
 }
 
-/// What a response says about a message. Ids, handles and bodies are hashes.
+/// What a response says about a message or its queue. Ids, handles and bodies are hashes.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    Stored { id: u64, sent: u64 },
-    Delivered { id: u64, handle: u64, body: u64 },
-    Deleted { handle: u64, deletion: Deletion },
+    Stored {
+        id: u64,
+        sent: u64,
+    },
+    Delivered {
+        id: u64,
+        handle: u64,
+        body: u64,
+    },
+    /// A request has set the visibility timeout of a delivery, in microseconds.
+    Hidden {
+        handle: u64,
+        timeout: u64,
+    },
+    /// A request has set the visibility timeout of the queue, in microseconds.
+    Configured {
+        timeout: u64,
+    },
+    Deleted {
+        handle: u64,
+        deletion: Deletion,
+    },
 }
 
 impl Requests {
@@ -74,7 +97,9 @@ impl Requests {
             None => (CallEnd::Unknown, "the command hung up".to_owned(), &[][..]),
         };
         let (operation, name) = (fields::operation(request), fields::queue(request));
-        let (queue, number) = (hash(&name), self.calls.len() as u64 + 1);
+        let created = fields::of_request(request, "QueueName").pop();
+        let queue = hash(created.as_ref().unwrap_or(&name));
+        let number = self.calls.len() as u64 + 1;
         let mut steps = Vec::new();
         if is_send(&operation) {
             let call = request.headers().get(INVOCATION).map_or(number, hash);
@@ -99,35 +124,10 @@ impl Requests {
                 ids.filter(|_| !is_publish)
                     .map(|id| Step::Stored { id: hash(id), sent }),
             );
-        } else if operation == "ReceiveMessage" {
-            let [ids, handles, bodies] =
-                ["MessageId", "ReceiptHandle", "Body"].map(|it| fields::of_messages(response, it));
-            steps.extend(
-                ids.into_iter()
-                    .zip(handles)
-                    .zip(bodies)
-                    .map(|((id, handle), body)| Step::Delivered {
-                        id: hash(id),
-                        handle: hash(handle),
-                        body: hash(fields::without_envelope(body)),
-                    }),
-            );
-        } else if operation.starts_with("DeleteMessage") {
-            let deletion = match end {
-                CallEnd::Ok if fields::of_entries(response, "Failed", "Code").is_empty() => {
-                    Deletion::Accepted
-                }
-                // The messages of a batch that were not deleted turn up again.
-                CallEnd::Ok | CallEnd::Unknown => Deletion::Unknown,
-                CallEnd::Failed => Deletion::Refused,
-            };
-            let handles = fields::of_request(request, "ReceiptHandle").into_iter();
-            steps.extend(handles.map(|it| Step::Deleted {
-                handle: hash(it),
-                deletion,
-            }));
+        } else {
+            steps = steps_of(&operation, request, end, response);
         }
-        if !steps.is_empty() {
+        if !steps.is_empty() && created.is_none() {
             self.names.insert(queue, name.clone());
         }
         self.steps
@@ -162,11 +162,7 @@ impl Requests {
             if let Some(source) = &message.dead_letter_source
                 && let Some(log) = logs.get_mut(source)
             {
-                log.found_dead(
-                    hash(&message.id),
-                    visibility_timeout(&live, hash(source)),
-                    end,
-                );
+                log.found_dead(hash(&message.id), end);
             }
         }
         for queue in live.iter().filter(|it| it.messages() > 0) {
@@ -253,14 +249,32 @@ impl Requests {
             .collect()
     }
 
+    /// The queues that have delivered a message of another queue. A dead letter keeps its id, so these are dead-letter
+    /// queues, even if the command has deleted them or the redrive policy.
+    fn queues_with_moved_messages(&self) -> BTreeSet<u64> {
+        let mut homes = BTreeMap::new();
+        let moved = self.steps.iter().filter(|(_, queue, step)| match step {
+            Step::Stored { id, .. } | Step::Delivered { id, .. } => {
+                homes.entry(*id).or_insert(*queue) != queue
+            }
+            _ => false,
+        });
+        moved.map(|(_, queue, _)| *queue).collect()
+    }
+
     /// The log of each queue that is not for dead letters, by its name.
     fn message_logs(
         &self,
         dead_letter_queues: &[&QueueCount],
         live: &[&QueueCount],
     ) -> BTreeMap<String, MessageLog> {
-        let is_for_dead_letters =
-            |queue| dead_letter_queues.iter().any(|it| hash(&it.name) == queue);
+        let mut for_dead_letters = self.queues_with_moved_messages();
+        for_dead_letters.extend(dead_letter_queues.iter().map(|it| hash(&it.name)));
+        let is_for_dead_letters = |queue| for_dead_letters.contains(&queue);
+        let timeouts = live
+            .iter()
+            .filter_map(|it| Some((hash(&it.name), it.visibility_timeout?)));
+        let mut timeouts: BTreeMap<u64, u64> = timeouts.collect();
         let mut logs = BTreeMap::<u64, MessageLog>::new();
         let (mut homes, mut copies) = (BTreeMap::new(), BTreeMap::<_, usize>::new());
         let unclear = self.queues_with_unclear_copies(live);
@@ -279,7 +293,7 @@ impl Requests {
                     if let Some(home) = homes.get(&id)
                         && let Some(log) = logs.get_mut(home)
                     {
-                        log.found_dead(id, visibility_timeout(live, *home), at);
+                        log.found_dead(id, at);
                     }
                 }
                 Step::Delivered { id, handle, body } => {
@@ -302,6 +316,15 @@ impl Requests {
                         log.is_incomplete |= call.is_none();
                     }
                     log.delivered(id, handle, at);
+                    let timeout = timeouts.get(&queue).unwrap_or(&DEFAULT_VISIBILITY_TIMEOUT);
+                    log.hidden(handle, at + timeout);
+                }
+                Step::Hidden { handle, timeout } => {
+                    logs.entry(queue)
+                        .and_modify(|log| log.hidden(handle, at + timeout));
+                }
+                Step::Configured { timeout } => {
+                    timeouts.insert(queue, timeout);
                 }
                 Step::Deleted { handle, deletion } => {
                     logs.entry(queue)
@@ -315,152 +338,61 @@ impl Requests {
     }
 }
 
-/// That of the queue whose name has this hash, in microseconds.
-fn visibility_timeout(queues: &[&QueueCount], queue: u64) -> u64 {
-    queues
-        .iter()
-        .find(|it| hash(&it.name) == queue)
-        .map_or(0, |it| it.visibility_timeout)
+/// What a request that is no send, and its response, say about messages.
+fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &[u8]) -> Vec<Step> {
+    let from_seconds = |text: String| Some(u64::from(text.parse::<u32>().ok()?) * 1_000_000);
+    let handles = || {
+        fields::of_request(request, "ReceiptHandle")
+            .into_iter()
+            .map(hash)
+    };
+    let timeouts = || {
+        fields::of_request(request, "VisibilityTimeout")
+            .into_iter()
+            .filter_map(from_seconds)
+    };
+    match operation {
+        "ReceiveMessage" => {
+            let [ids, handles, bodies] =
+                ["MessageId", "ReceiptHandle", "Body"].map(|it| fields::of_messages(response, it));
+            let timeout = timeouts().next();
+            let messages = ids.into_iter().zip(handles).zip(bodies);
+            let steps = messages.flat_map(|((id, handle), body)| {
+                let (id, handle) = (hash(id), hash(handle));
+                let body = hash(fields::without_envelope(body));
+                let hidden = timeout.map(|timeout| Step::Hidden { handle, timeout });
+                [Step::Delivered { id, handle, body }]
+                    .into_iter()
+                    .chain(hidden)
+            });
+            steps.collect()
+        }
+        "DeleteMessage" | "DeleteMessageBatch" => {
+            let deletion = match end {
+                CallEnd::Ok if fields::of_entries(response, "Failed", "Code").is_empty() => {
+                    Deletion::Accepted
+                }
+                // The messages of a batch that were not deleted turn up again.
+                CallEnd::Ok | CallEnd::Unknown => Deletion::Unknown,
+                CallEnd::Failed => Deletion::Refused,
+            };
+            handles()
+                .map(|handle| Step::Deleted { handle, deletion })
+                .collect()
+        }
+        "ChangeMessageVisibility" | "ChangeMessageVisibilityBatch" if end == CallEnd::Ok => {
+            let changes = handles().zip(timeouts());
+            changes
+                .map(|(handle, timeout)| Step::Hidden { handle, timeout })
+                .collect()
+        }
+        "CreateQueue" | "SetQueueAttributes" if end == CallEnd::Ok => {
+            let timeout = fields::attribute(request, "VisibilityTimeout").and_then(from_seconds);
+            Vec::from_iter(timeout.map(|timeout| Step::Configured { timeout }))
+        }
+        _ => Vec::new(),
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use ::http::{Request, StatusCode};
-
-    use super::super::leftovers::Leftover;
-    use super::*;
-
-    const SECOND: u64 = 1_000_000;
-
-    /// Notes a request from one millisecond to another.
-    fn note(
-        requests: &mut Requests,
-        [from, to]: [u64; 2],
-        form: &str,
-        status: u16,
-        response: &str,
-    ) {
-        let exchange = Exchange {
-            request: Request::new(form.to_owned().into()),
-            response: Some((
-                StatusCode::from_u16(status).unwrap(),
-                response.to_owned().into(),
-            )),
-            took: Duration::from_millis(to - from),
-            began: tokio::time::Instant::now(),
-        };
-        requests.note(&exchange, Duration::from_millis(from));
-    }
-
-    fn figures(requests: &Requests) -> serde_json::Value {
-        let mut figures = Measurements::default();
-        requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[]));
-        figures.figures()
-    }
-
-    #[test]
-    fn a_published_message_waits_in_its_queue_from_the_publish_on() {
-        let mut requests = Requests::default();
-        note(&mut requests, [0, 10], "Action=Publish&Message=a", 200, "");
-        let message = r#"{"Messages": [{"MessageId": "1", "ReceiptHandle": "h", "Body": "a"}]}"#;
-        note(
-            &mut requests,
-            [5_000, 5_010],
-            "Action=ReceiveMessage",
-            200,
-            message,
-        );
-        assert!(
-            figures(&requests)["backlog_peak"].is_null(),
-            "the queue is said to be empty"
-        );
-        note(
-            &mut requests,
-            [5_010, 5_020],
-            "Action=DeleteMessage&ReceiptHandle=h",
-            200,
-            "",
-        );
-        assert_eq!(figures(&requests)["wait_mean_millis"], 5_000.0);
-        assert_eq!(figures(&requests)["oldest_age_millis"], 5_010.0);
-    }
-
-    #[test]
-    fn each_subscriber_has_its_own_backlog_even_if_all_bodies_are_equal() {
-        let mut requests = Requests::default();
-        for at in [0, 1_000] {
-            note(&mut requests, [at, at], "Action=Publish&Message=a", 200, "");
-        }
-        for (id, at) in [(1, 100), (2, 1_100)] {
-            let message = format!(
-                r#"{{"Messages": [{{"MessageId": "{id}", "ReceiptHandle": "{id}", "Body": "a"}}]}}"#
-            );
-            note(
-                &mut requests,
-                [at, at],
-                "Action=ReceiveMessage&QueueUrl=quick",
-                200,
-                &message,
-            );
-            note(
-                &mut requests,
-                [at, at],
-                &format!("Action=DeleteMessage&QueueUrl=quick&ReceiptHandle={id}"),
-                200,
-                "",
-            );
-        }
-        let mut idle = QueueCount::default();
-        (idle.name, idle.visible) = ("idle".to_owned(), 2);
-        idle.found.extend([0, SECOND].map(|sent| Leftover {
-            id: sent.to_string(),
-            sent,
-            dead_letter_source: None,
-        }));
-        let mut figures = Measurements::default();
-        assert!(
-            requests
-                .measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle]))
-                .is_empty()
-        );
-        let [idle, quick] = [0, 1].map(|at| figures.figures()["queues"][at].take());
-        assert_eq!([&idle["backlog_end"], &quick["backlog_peak"]], [2, 1]);
-        assert_eq!(
-            [&idle["oldest_age_millis"], &quick["wait_mean_millis"]],
-            [20_000.0, 100.0]
-        );
-
-        note(
-            &mut requests,
-            [2_000, 2_000],
-            "Action=Publish&Message=a",
-            200,
-            "",
-        );
-        let unknown = requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[]));
-        assert_eq!(unknown, ["quick"], "a filter has left out one of three");
-    }
-
-    #[test]
-    fn a_sender_that_waits_or_whose_entries_are_rejected_is_not_available() {
-        let (mut requests, send) = (Requests::default(), "Action=SendMessageBatch");
-        for at in (0..5_000).step_by(100) {
-            note(&mut requests, [at, at + 100], send, 200, "");
-        }
-        note(&mut requests, [5_000, 15_000], send, 200, "");
-        let share = figures(&requests)["availability_percent"].as_f64().unwrap();
-        assert!((34.0..37.0).contains(&share), "{share}");
-        let mut late = Requests::default();
-        note(&mut late, [0, 1_100], send, 200, "");
-        assert_eq!(figures(&late)["availability_percent"], 0.0);
-        let mut rejected = Requests::default();
-        note(
-            &mut rejected,
-            [0, 1],
-            send,
-            200,
-            r#"{"Failed": [{"Code": "InvalidParameterValue"}]}"#,
-        );
-        assert_eq!(figures(&rejected)["availability_percent"], 0.0);
-    }
-}
+mod tests;
