@@ -13,7 +13,7 @@ const LONGEST_GAP_MILLIS: u64 = HOUR_MILLIS / 6;
 pub(super) struct Moment {
     /// The time of the leader.
     pub(super) stamp: Millis,
-    /// By how much a test has advanced the clock. All of that counts, since it stands for time in which calls go on.
+    /// By how much a test has advanced the clock.
     pub(super) advanced_millis: u64,
 }
 
@@ -31,14 +31,25 @@ impl Failures {
         (self.last_call, self.failing_millis) = (Some(now), None);
     }
 
-    pub(super) fn failed(&mut self, began: Moment, now: Moment) {
+    /// Counts a failed call, with the pause before it.
+    ///
+    /// Time by which a test advances the clock counts in full only while a call hangs. Otherwise it counts as a pause, and
+    /// not at all if it is longer than one: the test jumps to the next retry, and the endpoint is not called meanwhile.
+    pub(super) fn failed(&mut self, began: Moment, now: Moment, has_response: bool) {
         let last = self.last_call.replace(now);
         // A concurrent call may have succeeded after this one began.
         let since = last.filter(|it| self.failing_millis.is_some() || it.stamp > began.stamp);
         let since = since.unwrap_or(began);
-        *self.failing_millis.get_or_insert(0) +=
-            now.stamp.millis_since(since.stamp).min(LONGEST_GAP_MILLIS)
-                + now.advanced_millis.saturating_sub(since.advanced_millis);
+        let advanced = now.advanced_millis.saturating_sub(since.advanced_millis);
+        let advanced_in_call = now.advanced_millis.saturating_sub(began.advanced_millis);
+        let hanging = if has_response {
+            0
+        } else {
+            advanced_in_call.min(advanced)
+        };
+        let advanced_pause = Some(advanced - hanging).filter(|it| *it <= LONGEST_GAP_MILLIS);
+        let gap = now.stamp.millis_since(since.stamp) + advanced_pause.unwrap_or(0);
+        *self.failing_millis.get_or_insert(0) += gap.min(LONGEST_GAP_MILLIS) + hanging;
     }
 
     /// If the endpoint is dead: messages that were sent by this time were an hour old at its last failure.
@@ -65,7 +76,7 @@ mod tests {
     fn failing_in(minutes: impl IntoIterator<Item = u64>) -> Failures {
         let mut failures = Failures::default();
         for minute in minutes {
-            failures.failed(at(minute), at(minute));
+            failures.failed(at(minute), at(minute), true);
         }
         failures
     }
@@ -76,7 +87,7 @@ mod tests {
         let mut failures = failing_in(100..=160);
         assert_eq!(failures.overdue_until(), Some(at(100).stamp));
         failures.succeeded(at(161));
-        failures.failed(at(160), at(162));
+        failures.failed(at(160), at(162), true);
         assert_eq!(failures.overdue_until(), None);
     }
 
@@ -87,16 +98,37 @@ mod tests {
     }
 
     #[test]
-    fn advance_of_the_clock_counts_only_after_a_failing_call_has_begun() {
+    fn advance_of_the_clock_counts_in_full_only_while_a_call_hangs() {
         let advanced = Moment {
             advanced_millis: 2 * HOUR_MILLIS,
             ..at(2)
         };
-        for (began, is_dead) in [(at(1), true), (advanced, false)] {
+        for (began, has_response, is_dead) in [
+            (at(1), false, true),
+            (at(1), true, false),
+            (advanced, false, false),
+        ] {
             let mut failures = Failures::default();
             failures.succeeded(at(0));
-            failures.failed(began, advanced);
+            failures.failed(began, advanced, has_response);
             assert_eq!(failures.overdue_until().is_some(), is_dead);
         }
+    }
+
+    #[test]
+    fn jumps_of_the_clock_between_calls_cost_no_retries_and_short_steps_count_as_pauses() {
+        let is_dead_after = |calls: u64, step_millis: u64| {
+            let mut failures = Failures::default();
+            for advanced_millis in (0..calls).map(|call| call * step_millis) {
+                let now = Moment {
+                    advanced_millis,
+                    ..at(0)
+                };
+                failures.failed(now, now, false);
+            }
+            failures.overdue_until().is_some()
+        };
+        assert!(!is_dead_after(100, HOUR_MILLIS));
+        assert!(!is_dead_after(60, 60_000) && is_dead_after(61, 60_000));
     }
 }

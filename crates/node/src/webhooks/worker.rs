@@ -320,11 +320,14 @@ impl Worker {
             let (begun, began_at) = (Instant::now(), self.now());
             let refusal = self.post(server, request).await.err();
             let took = begun.elapsed();
-            if refusal.is_none() {
+            if let Some(refusal) = &refusal {
+                let now = self.now();
+                self.failures
+                    .lock()
+                    .failed(began_at, now, refusal.is_response);
+            } else {
                 self.failures.lock().succeeded(self.now());
                 self.count(&CopyResult::Delivered);
-            } else {
-                self.failures.lock().failed(began_at, self.now());
             }
             if let (None, Some((chaos, again))) = (&refusal, chaos)
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
