@@ -8,7 +8,7 @@ use crate::prediction::names;
 
 /// Operators are warned once so much of the capacity is used.
 pub const WARNING_PERCENT: u64 = 65;
-/// From here on, the largest queues take no messages. At 100, none does.
+/// From here on, the largest queues take no messages, and smaller ones follow as the memory fills.
 pub const REFUSAL_PERCENT: u64 = 80;
 /// Below this, such a queue takes messages slowly if it is being consumed.
 pub const SLOWDOWN_END_PERCENT: u64 = 95;

@@ -16,7 +16,7 @@ use crate::memory_budget::MemoryBudget;
 use crate::routing::router::Router;
 use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};
-use crate::space::memory_levels::{Level, Levels, refused_from};
+use crate::space::memory_levels::{Level, Levels, Thresholds};
 
 /// Assumed maximum growth of a state, a million messages a second: it is checked again before it can reach the warning.
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
@@ -220,14 +220,12 @@ impl Check {
         let me = self.router.me;
         // The partitions of a spread queue count together.
         let mut queues: BTreeMap<QueueKey, Candidate> = BTreeMap::new();
-        let mut topics = Vec::new();
+        let (mut topics, mut group_levels) = (Vec::new(), Vec::new());
         for group in groups {
             let leads = group.led_term().is_some();
             let responds = |node| !leads || node == me || group.answers(node);
             let level = levels.of_group(leads.then_some(me), &group.members(), responds);
-            if refused_from(level, 0) == Some(0) {
-                refused.groups.insert(group.id());
-            }
+            group_levels.push((group.id(), level));
             group.read(|state| {
                 topics.extend(
                     state
@@ -246,9 +244,16 @@ impl Check {
         let mut queues: Vec<(QueueKey, Candidate)> = queues.into_iter().collect();
         queues.sort_by_key(|(_, it)| Reverse(it.bytes));
         usage.largest_queues = largest(&queues, &topics, groups);
-        let largest = usage.largest_queues.first().map_or(0, |it| it.bytes);
-        let is_refused =
-            |bytes, level| refused_from(level, largest).is_some_and(|from| bytes >= from);
+        let sizes = queues.iter().map(|(_, it)| it.bytes);
+        let sizes = sizes.chain(topics.iter().map(|(_, bytes, _)| *bytes));
+        let thresholds = Thresholds::new(sizes, usage.capacity_bytes);
+        let is_refused = |bytes, level| {
+            thresholds
+                .refused_from(level)
+                .is_some_and(|from| bytes >= from)
+        };
+        group_levels.retain(|(_, level)| is_refused(0, *level));
+        refused.groups = group_levels.into_iter().map(|(id, _)| id).collect();
         topics.retain(|(_, bytes, level)| is_refused(*bytes, *level));
         refused.topics = topics.into_iter().map(|(key, ..)| key).collect();
         queues.retain(|(_, it)| is_refused(it.bytes, it.level));

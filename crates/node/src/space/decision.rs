@@ -37,7 +37,7 @@ impl From<DiskSpace> for FreeSpace {
 /// What the leader of a group does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
-    /// For lack of disk space. Memory is [refused by queue](super::memory_levels::refused_from).
+    /// For lack of disk space. Memory is [refused by queue](super::memory_levels::Thresholds).
     pub(crate) refuses_sends: bool,
     pub(crate) paused: BTreeMap<u64, Pause>,
     /// It hands over to one of these.

@@ -15,6 +15,12 @@ const HAND_OVER_PERCENT: u64 = 60;
 /// So much of its own level does not count while a leader can hand over, so that clients do not notice.
 const HAND_OVER_MARGIN: u64 = 50;
 
+/// A full queue grows beyond the capacity when its messages are received. Up to this level, small queues stay open.
+const SMALL_QUEUES_END_PERCENT: u64 = 110;
+/// A small queue has less than this share of the largest one. Above the capacity, all of them together may hold less than
+/// this share of the capacity.
+const SMALL_PERCENT: u64 = 5;
+
 /// How full a node is if it has applied what this node has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Level {
@@ -93,15 +99,35 @@ impl Levels {
     }
 }
 
-/// The bytes from which on a queue takes no messages, if any is refused. They fall from those of the largest queue to
-/// zero as the memory fills, so each queue that grows leaves some for smaller ones.
-pub(crate) fn refused_from(level: u64, largest_bytes: u64) -> Option<u64> {
-    match level {
-        ..REFUSAL_PERCENT => None,
-        REFUSAL_PERCENT..100 => {
-            Some((largest_bytes * (100 - level) / (100 - REFUSAL_PERCENT)).max(1))
+/// Which queues are refused at each level. The size from which a queue is refused falls as the memory fills, so each queue
+/// that grows leaves some memory for smaller ones. If the largest queue has 100 MB, that size is 100 MB at 80 %, 50 MB at
+/// 90 %, and 5 MB from 99 % to 110 %.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Thresholds {
+    largest_bytes: u64,
+    small_queues_have_room: bool,
+}
+
+impl Thresholds {
+    /// From the bytes of each queue and FIFO topic of a node.
+    pub(crate) fn new(sizes: impl Iterator<Item = u64> + Clone, capacity_bytes: u64) -> Thresholds {
+        let largest_bytes = sizes.clone().max().unwrap_or(0);
+        let small = sizes.filter(|bytes| *bytes < largest_bytes * SMALL_PERCENT / 100);
+        Thresholds {
+            largest_bytes,
+            small_queues_have_room: small.sum::<u64>() * 100 < capacity_bytes * SMALL_PERCENT,
         }
-        100.. => Some(0),
+    }
+
+    /// The bytes from which on a queue takes no messages, if any is refused. With 0, even empty queues are refused.
+    pub(crate) fn refused_from(self, level: u64) -> Option<u64> {
+        let percent_of_largest = match level {
+            ..REFUSAL_PERCENT => return None,
+            REFUSAL_PERCENT..100 => (100 - level) * 100 / (100 - REFUSAL_PERCENT),
+            100..=SMALL_QUEUES_END_PERCENT if self.small_queues_have_room => SMALL_PERCENT,
+            100.. => return Some(0),
+        };
+        Some((self.largest_bytes * percent_of_largest / 100).max(1))
     }
 }
 
@@ -163,11 +189,26 @@ pub(super) mod tests {
 
     #[test]
     fn largest_queues_are_refused_first() {
-        let from = [79, 80, 90, 99, 100, 400].map(|level| refused_from(level, 1000));
+        let from = |level, size| Thresholds::new([size].into_iter(), 1000).refused_from(level);
         assert_eq!(
-            from,
+            [79, 80, 90, 99, 111, 400].map(|level| from(level, 1000)),
             [None, Some(1000), Some(500), Some(50), Some(0), Some(0)]
         );
-        assert_eq!(refused_from(99, 0), Some(1), "an empty queue is the last");
+        assert_eq!(from(99, 0), Some(1), "an empty queue is the last");
+    }
+
+    #[test]
+    fn small_queues_stay_open_up_to_110_percent_while_they_hold_less_than_a_twentieth() {
+        let from = |level, small: [u64; 2]| {
+            Thresholds::new(small.into_iter().chain([1000]), 1000).refused_from(level)
+        };
+        assert_eq!([100, 110].map(|it| from(it, [30, 19])), [Some(50); 2]);
+        assert_eq!(from(111, [0, 0]), Some(0));
+        assert_eq!(from(100, [30, 20]), Some(0));
+        assert_eq!(
+            from(99, [30, 20]),
+            Some(50),
+            "below 100, their sum does not matter"
+        );
     }
 }

@@ -58,7 +58,8 @@ impl Messages {
             + self.in_flight.memory_bytes()
     }
 
-    /// The memory that the messages would take besides as dead letters. It is 0 until the rules count them as packed.
+    /// The memory that the packed messages would take besides as dead letters. An open message is already larger than a
+    /// packed dead letter. It is 0 until the rules count messages as packed.
     pub(crate) fn dead_letter_growth_bytes(&self, rules: RulesVersion) -> u64 {
         if !rules.count_packed_messages() {
             return 0;
@@ -67,7 +68,8 @@ impl Messages {
             Order::Standard(order) => order.visible_in_groups(),
             Order::Fifo { .. } => 0,
         };
-        self.len() * DEAD_LETTER_GROWTH_BYTES + in_groups * GROUP_GROWTH_BYTES
+        let packed = self.by_key.packed_len();
+        packed * DEAD_LETTER_GROWTH_BYTES + in_groups.min(packed) * GROUP_GROWTH_BYTES
     }
 
     /// Packs all messages, which no command can notice.

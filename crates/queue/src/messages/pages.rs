@@ -111,6 +111,11 @@ impl Pages {
         self.totals.len
     }
 
+    /// The number of messages that are packed.
+    pub(crate) fn packed_len(&self) -> u64 {
+        self.len() - self.open_len as u64
+    }
+
     pub(crate) fn content_bytes(&self) -> u64 {
         self.totals.content_bytes
     }

@@ -132,8 +132,8 @@ fn a_fifo_message_of_20_groups_takes_at_most_55_bytes_after_five_minutes() {
     assert_each_takes(logged, 35..56);
 }
 
-/// Fills the queue `q`, which has a dead-letter queue, with so many message groups. Returns its size and its reserve for each message.
-fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
+/// Creates the queue `q`, whose dead-letter queue is `letters`.
+fn create_with_redrive_policy(logged: &mut LoggedState) {
     let policy = RedrivePolicy {
         dead_letter_queue: queue_key("letters"),
         max_receive_count: 3,
@@ -144,6 +144,27 @@ fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
     };
     let create = testing::create_queue_with(queue_key("q"), attributes);
     logged.execute(create).unwrap();
+}
+
+#[test]
+fn a_backlog_with_a_redrive_policy_counts_with_no_more_than_on_a_node_that_does_not_pack() {
+    let mut states =
+        [RulesVersion::NEWEST, UNPACKED].map(|it| subscribed_under(it, "t", &["letters"]));
+    states.iter_mut().for_each(create_with_redrive_policy);
+    for count in 1..=1_500 {
+        let [packed, unpacked] = states.each_mut().map(|logged| {
+            send(logged, "q", testing::message("body"));
+            queued_bytes(logged)
+        });
+        // The indexes of a nearly empty queue differ by a few bytes.
+        let fits = count < 100 || packed <= unpacked;
+        assert!(fits, "{count}: {packed} bytes, and {unpacked} unpacked");
+    }
+}
+
+/// Fills the queue `q`, which has a dead-letter queue, with so many message groups. Returns its size and its reserve for each message.
+fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
+    create_with_redrive_policy(logged);
     fill(logged, |logged, number, mut message| {
         message.message_group = number.checked_rem(groups).map(|it| it.to_string());
         send(logged, "q", message);
