@@ -295,6 +295,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         stream::iter(entries.into_iter().map(Ok).chain(error))
     }
 
+    /// openraft only looks for log ids and memberships here, in 64 entries at once. Their commands could take more memory
+    /// than a small node has, so each is replaced by a [marker](replay).
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -302,11 +304,11 @@ impl RaftLogReader<TypeConfig> for LogStore {
         let (mut next, until) = bounds(&range);
         let mut entries = Vec::new();
         loop {
-            match self.read(next, until, usize::MAX).await {
+            match self.read(next, until, READ_BYTES).await {
                 Ok(read) if read.is_empty() => return Ok(entries),
                 Ok(read) => {
                     next += read.len() as u64;
-                    entries.extend(read);
+                    entries.extend(read.into_iter().map(replay::without_commands));
                 }
                 // Purged entries may be missing at the start of the range, and nowhere else.
                 Err(ReadLogError::Purged(_, first)) if entries.is_empty() => next = first,

@@ -24,6 +24,14 @@ pub(crate) fn is_marker(entry: &LogEntry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(payload) if payload.0.is_empty())
 }
 
+/// A marker in place of an entry with commands. Other entries stay as they are.
+pub(super) fn without_commands(mut entry: LogEntry) -> LogEntry {
+    if let EntryPayload::Normal(payload) = &mut entry.payload {
+        *payload = Payload(Bytes::new());
+    }
+    entry
+}
+
 impl LogStore {
     /// These committed entries: the first step whole, which is usually all of them, and markers in place of most others.
     /// Each range must follow the one before.
@@ -152,5 +160,17 @@ mod tests {
         let indexes = whole.map(|it| it.log_id.index);
         let beyond_a_step: Vec<u64> = indexes.filter(|it| *it >= 1000).collect();
         assert_eq!(beyond_a_step, [1010, 1011, 1020, 1021, 1029]);
+    }
+
+    #[tokio::test]
+    async fn search_for_the_members_after_a_restart_holds_no_commands() {
+        let node = TestNode::start().await;
+        let mut log = node.store().await.log;
+        append(&mut log, 1, 2, 0..64).await;
+        log.limit_tail(0);
+
+        let entries = log.try_get_log_entries(0..64).await.unwrap();
+        assert!(matches!(entries[0].payload, EntryPayload::Membership(_)));
+        assert_eq!(entries.iter().filter(|it| is_marker(it)).count(), 63);
     }
 }
