@@ -23,9 +23,14 @@ pub(crate) fn large_size(reply: &Reply) -> Option<u64> {
 
 /// Unlike a semaphore, it can be overdrawn by a body that exists already. Clones share it.
 #[derive(Clone, Debug)]
-pub(crate) struct BodyMemory(Arc<[Pool; 2]>);
+pub(crate) struct BodyMemory(Arc<[Pool; 3]>);
 
-/// The memory for medium bodies, or for large ones.
+// The places of the pools in `BodyMemory`.
+const MEDIUM: usize = 0;
+const LARGE: usize = 1;
+const ESCAPED: usize = 2;
+
+/// The memory for medium bodies, for large ones, or for responses that grow when they are escaped.
 #[derive(Debug)]
 struct Pool {
     limit_bytes: u64,
@@ -49,37 +54,35 @@ impl BodyMemory {
             used_bytes: watch::Sender::default(),
             turn: Mutex::default(),
         };
-        BodyMemory(Arc::new([limit_bytes / 2, limit_bytes].map(pool)))
+        BodyMemory(Arc::new(
+            [limit_bytes / 2, limit_bytes, limit_bytes].map(pool),
+        ))
     }
 
-    /// The pool of a body, and what it counts there. No single body takes all, so one slow client blocks few others.
-    fn pool(&self, bytes: u64) -> (&Pool, u64) {
-        let pool = &self.0[usize::from(bytes > MEDIUM_BYTES)];
-        (pool, bytes.min(pool.limit_bytes / 4 * 3))
+    fn pool(&self, bytes: u64) -> &Pool {
+        &self.0[if bytes > MEDIUM_BYTES { LARGE } else { MEDIUM }]
     }
 
     /// Waits until so many bytes are free, in the order of the calls.
     pub(crate) async fn reserve(&self, bytes: u64) -> Reservation {
-        let (pool, counted) = self.pool(bytes);
-        let _turn = pool.turn.lock().await;
-        // The sender is in `self`.
-        let _ = pool
-            .used_bytes
-            .subscribe()
-            .wait_for(|used| used + counted <= pool.limit_bytes)
-            .await;
-        self.take(bytes)
+        self.pool(bytes).reserve(bytes).await
+    }
+
+    /// Waits until a response may grow to so many bytes. The caller already counts its messages, so this is a pool of its
+    /// own: callers would otherwise wait for each other's memory for ever.
+    pub(crate) async fn reserve_escaped(&self, bytes: u64) -> Reservation {
+        self.0[ESCAPED].reserve(bytes).await
     }
 
     /// Whether bodies of this size are so far above the limit that no further one may be kept.
     pub(crate) fn is_overdrawn(&self, bytes: u64) -> bool {
-        let (pool, _) = self.pool(bytes);
+        let pool = self.pool(bytes);
         *pool.used_bytes.borrow() >= pool.limit_bytes / 2 * 3
     }
 
     /// Whether half of the memory for bodies of this size is used.
     pub(crate) fn is_half_used(&self, bytes: u64) -> bool {
-        let (pool, _) = self.pool(bytes);
+        let pool = self.pool(bytes);
         *pool.used_bytes.borrow() >= pool.limit_bytes / 2
     }
 
@@ -93,22 +96,14 @@ impl BodyMemory {
 
     /// Counts bytes whether or not they are free.
     pub(crate) fn take(&self, bytes: u64) -> Reservation {
-        let (pool, bytes) = self.pool(bytes);
-        pool.used_bytes.send_modify(|used| *used += bytes);
-        Reservation {
-            bytes,
-            used_bytes: pool.used_bytes.clone(),
-        }
+        self.pool(bytes).take(bytes)
     }
 
     /// Counts a body for as long as any part of it exists.
     pub(crate) fn count(&self, body: Bytes) -> Bytes {
         match body.len() as u64 {
             ..=SMALL_BYTES => body,
-            bytes => Bytes::from_owner(Counted {
-                body,
-                _guard: self.take(bytes),
-            }),
+            bytes => self.take(bytes).keep_with(body),
         }
     }
 
@@ -126,6 +121,40 @@ impl BodyMemory {
             body,
             _guard: guard,
         })
+    }
+}
+
+impl Pool {
+    /// No single body takes all of the pool, so one slow client blocks few others.
+    fn counted(&self, bytes: u64) -> u64 {
+        bytes.min(self.limit_bytes / 4 * 3)
+    }
+
+    async fn reserve(&self, bytes: u64) -> Reservation {
+        let _turn = self.turn.lock().await;
+        // The sender is in `self`.
+        let _ = self
+            .used_bytes
+            .subscribe()
+            .wait_for(|used| used + self.counted(bytes) <= self.limit_bytes)
+            .await;
+        self.take(bytes)
+    }
+
+    fn take(&self, bytes: u64) -> Reservation {
+        let bytes = self.counted(bytes);
+        self.used_bytes.send_modify(|used| *used += bytes);
+        Reservation {
+            bytes,
+            used_bytes: self.used_bytes.clone(),
+        }
+    }
+}
+
+impl Reservation {
+    /// Keeps the bytes counted for as long as any part of the body exists.
+    pub(crate) fn keep_with(self, body: Bytes) -> Bytes {
+        Bytes::from_owner(Counted { body, _guard: self })
     }
 }
 
@@ -171,5 +200,16 @@ mod tests {
         assert!(fits(1 << 20) && !memory.is_overdrawn(1 << 20));
         let _second = memory.take(10 << 20);
         assert!(memory.is_overdrawn(1 << 20) && !fits(1 << 20) && fits(20_000));
+    }
+
+    #[test]
+    fn responses_that_grow_when_escaped_take_turns_even_if_their_messages_fill_the_memory() {
+        let memory = BodyMemory::new(8 << 20);
+        let _messages = [4 << 20; 2].map(|bytes| memory.take(bytes));
+        let escape = || memory.reserve_escaped(15 << 20).now_or_never();
+        let response = escape().unwrap().keep_with(Bytes::from("escaped"));
+        assert!(escape().is_none());
+        drop(response);
+        assert!(escape().is_some());
     }
 }

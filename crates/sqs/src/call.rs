@@ -4,9 +4,9 @@ use bytes::Bytes;
 use http::{Request, Response};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::cluster::rules::RulesVersion;
-use zonemq_queue::command::{Command, Reply};
+use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::ReceivedMessage;
+use zonemq_queue::message::{AttributeContent, Content, ReceivedMessage};
 
 use crate::caller::{Caller, Identity, is_signed_for_sqs};
 use crate::defaults::Defaults;
@@ -14,6 +14,8 @@ use crate::error::{Error, ErrorCode};
 use crate::md5::shared::SharedMd5;
 use crate::operation_name::OperationName;
 use crate::operations::{Completion, Plan, QueueInput, plan, plan_refusal};
+use crate::protocol::query::Format;
+use crate::protocol::query::output::{ESCAPE_GROWTH_BYTES, escaped_characters};
 use crate::protocol::{Protocol, Refusal, json};
 use crate::queue_address::is_region_open;
 use crate::topic_signatures::Signatures;
@@ -134,6 +136,33 @@ impl Call {
                 ..
             }
         )
+    }
+
+    /// The approximate size of the response to a receive, if escaping makes it more than twice as large as its messages. A
+    /// quote takes six bytes in XML, and one more in the envelope of a topic.
+    pub fn escaped_bytes(&self, outcome: &Outcome) -> Option<u64> {
+        let is_xml = self.protocol == Protocol::Query(Format::Xml);
+        let growth = match (is_xml, matches!(outcome, Outcome::Notified(_))) {
+            (true, is_in_envelope) => ESCAPE_GROWTH_BYTES + usize::from(is_in_envelope),
+            // JSON in JSON: a quote gets three backslashes.
+            (false, true) => 3,
+            (false, false) => return None,
+        };
+        let escaped = outcome.received_bytes(|content| {
+            let texts = content
+                .attributes
+                .values()
+                .filter_map(|it| match &it.value {
+                    AttributeContent::Text(text) => Some(text.as_bytes()),
+                    AttributeContent::Binary(_) => None,
+                });
+            texts.chain([&*content.body]).map(escaped_characters).sum()
+        });
+        let (plain, added) = (
+            outcome.received_bytes(Content::size_bytes),
+            escaped * growth as u64,
+        );
+        (added > plain).then_some(plain + added)
     }
 
     /// Moves the command out, to be proposed. The call can still encode the response.

@@ -15,6 +15,7 @@ use zonemq_sqs::QueueNames;
 use super::arn_lookup;
 use super::context::ApiContext;
 use super::service_call::{self, Call};
+use super::template_queues::create_with_dead_letter_queue;
 use crate::body_memory::large_size;
 use crate::mistakes::Named;
 
@@ -82,7 +83,7 @@ pub(crate) async fn answer(
         by.address = Some(caller);
     }
     let by = requester.as_deref();
-    let reply = match node.config.chaos() {
+    let mut reply = match node.config.chaos() {
         None if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
             Box::pin(router.describe_settings(&command, by)).await
         }
@@ -100,6 +101,11 @@ pub(crate) async fn answer(
             }
         }
     };
+    if matches!(reply, Ok(Err(CommandError::DeadLetterQueueDoesNotExist)))
+        && matches!(&call, Call::Queues(call) if call.is_from_template())
+    {
+        reply = Box::pin(create_with_dead_letter_queue(node, &command, by)).await;
+    }
     if let Ok(Err(error)) = &reply
         && let Some(queue) = command.queue()
         && may_mean_no_queue(error, requester.as_deref())
@@ -123,7 +129,15 @@ pub(crate) async fn answer(
             call.unavailable(&rejection, request_id)
         }
         Ok(reply) => {
-            let _counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
+            let counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
+            let escaped = match (&counted, &reply, &call) {
+                (Some(_), Ok(outcome), Call::Queues(call)) => call.escaped_bytes(outcome),
+                _ => None,
+            };
+            let escaped = match escaped {
+                Some(bytes) => Some(Box::pin(router.responses.reserve_escaped(bytes)).await),
+                None => None,
+            };
             if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
                 (&reply, &mut call)
             {
@@ -142,7 +156,11 @@ pub(crate) async fn answer(
                 }
                 _ => {}
             }
-            call.answer(Some(reply), request_id)
+            let response = call.answer(Some(reply), request_id);
+            match escaped {
+                Some(reserved) => response.map(|body| reserved.keep_with(body)),
+                None => response,
+            }
         }
         Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
     })

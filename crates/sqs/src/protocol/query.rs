@@ -2,7 +2,7 @@
 //! XML.
 
 mod input;
-mod output;
+pub(crate) mod output;
 mod parameters;
 
 use std::borrow::Cow;

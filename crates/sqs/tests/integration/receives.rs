@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use zonemq_queue::command::CommandError;
 
-use crate::server::over_both;
+use crate::server::{Server, over_both};
+use crate::wire::Protocol;
 
 #[test]
 fn md5_sums_are_omitted_without_attributes() {
@@ -307,4 +308,20 @@ fn message_attributes_are_selected_by_name_or_prefix_and_the_md5_covers_the_sele
             assert_eq!(received[0]["MD5OfMessageAttributes"], sum, "{names}");
         }
     });
+}
+
+#[test]
+fn size_of_a_response_that_escaping_more_than_doubles_is_known_before_it_is_encoded() {
+    for (protocol, character, grows) in [
+        (Protocol::Query, "\"", true),
+        (Protocol::Query, "x", false),
+        (Protocol::Json, "\"", false),
+    ] {
+        let mut server = Server::new(protocol);
+        let queue = server.queue("q", &json!({}));
+        server.send_body(&queue, &character.repeat(100_000));
+        let (expected, bytes) = server.sizes_of_receive(&queue);
+        assert_eq!(expected, grows.then_some(600_000));
+        assert!(bytes < expected.unwrap_or(200_000) + 1_000, "{bytes}");
+    }
 }

@@ -64,6 +64,16 @@ impl Server {
         read(self.protocol, operation, &response)
     }
 
+    /// Receives a message. Returns the predicted size of the escaped response, and its real size.
+    pub(crate) fn sizes_of_receive(&mut self, queue: &str) -> (Option<u64>, u64) {
+        let receive = request(self.protocol, "ReceiveMessage", &json!({"QueueUrl": queue}));
+        let mut call = decoded(&receive).expect("a call");
+        let reply = self.carry_out(call.take_command().expect("a command"));
+        let predicted = call.escaped_bytes(reply.as_ref().expect("messages"));
+        let response = call.answer(Some(reply), "request-1");
+        (predicted, response.body().len() as u64)
+    }
+
     fn defaults(&self) -> Defaults {
         Defaults {
             cooldown: self.cooldown,

@@ -10,21 +10,53 @@ use crate::operation_name::OperationName;
 /// `<OpResponse>` with the output of the operation and the request id.
 pub(super) fn xml(operation: OperationName, output: &Value, request_id: &str) -> String {
     let mut xml = format!("<?xml version=\"1.0\"?><{operation}Response xmlns=\"{NAMESPACE}\">");
+    // A buffer that doubles would take up to three times the size of a large response.
+    xml.reserve(expected_bytes(output));
     if has_result(operation) {
-        let mut members = String::new();
+        let _ = write!(xml, "<{operation}Result>");
+        let start = xml.len();
         if let Value::Object(output) = output {
-            write_members(&mut members, operation, output);
+            write_members(&mut xml, operation, output);
         }
-        let _ = if members.is_empty() {
-            write!(xml, "<{operation}Result/>")
+        if xml.len() == start {
+            xml.insert(start - 1, '/');
         } else {
-            write!(xml, "<{operation}Result>{members}</{operation}Result>")
-        };
+            let _ = write!(xml, "</{operation}Result>");
+        }
     }
     xml.push_str("<ResponseMetadata>");
     write_text(&mut xml, "RequestId", request_id);
     let _ = write!(xml, "</ResponseMetadata></{operation}Response>");
     xml
+}
+
+/// An upper estimate of the size of a value in XML.
+fn expected_bytes(value: &Value) -> usize {
+    /// For the tags around each value.
+    const TAG_BYTES: usize = 64;
+    TAG_BYTES
+        + match value {
+            Value::String(text) => {
+                text.len() + escaped_characters(text.as_bytes()) * ESCAPE_GROWTH_BYTES
+            }
+            Value::Array(elements) => elements.iter().map(expected_bytes).sum(),
+            Value::Object(members) => {
+                let each = members
+                    .iter()
+                    .map(|(name, it)| name.len() + expected_bytes(it));
+                each.sum()
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        }
+}
+
+/// The most bytes that escaping adds to a character, as in `&quot;`.
+pub(crate) const ESCAPE_GROWTH_BYTES: usize = 5;
+
+/// The number of characters in a text that XML or JSON escapes.
+pub(crate) fn escaped_characters(text: &[u8]) -> usize {
+    let is_escaped = |byte: &&u8| matches!(byte, ..b' ' | b'"' | b'&' | b'<' | b'>' | b'\\');
+    text.iter().filter(is_escaped).count()
 }
 
 /// The same as JSON, with maps as lists of entries.
