@@ -20,6 +20,39 @@ fn with_prints_a_misspelt_name_once_unless_hints_are_off() {
     }
 }
 
+#[test]
+fn warning_about_another_region_follows_the_json_unless_hints_are_off() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("q.toml"), "[queues.orders]").expect("written");
+    for (hints, warnings) in [("on", 1), ("off", 0)] {
+        let script = format!(
+            "$0 up --detach --json --zones a --port 0 --queues q.toml --hints {hints} 2>&1; $0 down"
+        );
+        let mut shell = binary::command_of("sh");
+        shell.args(["-c", &script]).arg(binary::path());
+        shell.env("AWS_REGION", "eu-west-1").current_dir(&folder);
+        let output = String::from_utf8(shell.output().expect("it runs").stdout).expect("text");
+        assert!(output.starts_with('{'), "{output}");
+        let found = output.matches("AWS_REGION is eu-west-1").count();
+        assert_eq!(found, warnings, "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn advice_about_envelopes_is_not_part_of_the_output_of_peek() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let (api, queue) = (Api::of(&cluster, 1), cluster.create_queue(1, "audit").await);
+    let topic = api.create_topic("events", &[]).await;
+    api.subscribe(&topic, &queue.arn().await, &[]).await;
+    api.publish(&topic, "an event").await;
+    let peeked = cluster.zonemq(&["peek", "audit"]);
+    assert!(errors(&peeked).contains("--envelope"), "{peeked:?}");
+    assert!(
+        peeked.stdout.ends_with(b"available to consumers.\n"),
+        "{peeked:?}"
+    );
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_copy_of_a_publish_is_counted_explained_and_traced() {
     for options in ["--zones a", "--zones a --queue-groups 4"] {

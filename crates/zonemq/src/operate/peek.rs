@@ -62,6 +62,7 @@ struct Queue {
 pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
     let node = best_node(&view).await?;
+    let mut hides_envelopes = false;
     let text = match &args.queue {
         None => {
             let answer = view.get_text(node, "/admin/overview").await?;
@@ -86,12 +87,20 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             if args.json {
                 answer + "\n"
             } else {
-                let peeked = serde_json::from_str(&answer)?;
+                let peeked: Peeked = serde_json::from_str(&answer)?;
+                let mut messages = peeked.messages.iter();
+                hides_envelopes =
+                    !args.envelope && messages.any(|it| it.message.topic_arn.is_some());
                 render(queue, &peeked) + &envelopes(&peeked)
             }
         }
     };
     output::text(&text);
+    if hides_envelopes {
+        output::error_text(
+            "Consumers receive the messages of a topic in an envelope, which --envelope shows.\n",
+        );
+    }
     if !args.json {
         // A replica without a majority shows its messages as any other.
         let mut status = ask_all(&view).await?;
@@ -196,22 +205,13 @@ fn render(queue: &str, peeked: &Peeked) -> String {
     )
 }
 
-/// The envelopes, or how to get them.
+/// The envelopes that were asked for, each below the id of its message.
 fn envelopes(peeked: &Peeked) -> String {
     let each = peeked
         .messages
         .iter()
         .filter_map(|it| Some(format!("\n{}\n{}\n", it.message.id, it.envelope.as_ref()?)));
-    let text: String = each.collect();
-    if text.is_empty()
-        && peeked
-            .messages
-            .iter()
-            .any(|it| it.message.topic_arn.is_some())
-    {
-        return "Consumers receive the messages of a topic in an envelope, which --envelope shows.\n".to_owned();
-    }
-    text
+    each.collect()
 }
 
 fn in_channels(messages: &[ChannelMessage]) -> String {

@@ -169,6 +169,10 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         .service
         .hints
         .map_or(!args.is_internal(), |it| it == Switch::On);
+    let checks_region = shows_hints && !args.is_internal();
+    if checks_region && !args.json {
+        plan.check_region(&cluster.service.region, args.given);
+    }
     let _hints = shows_hints.then(|| HintPrinter::start(folder.clone()));
     let mut children = Children::start(&folder, &cluster, lifetime)?;
 
@@ -206,6 +210,10 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     }
     let triggers = ready?;
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
+    // Programs that read both outputs expect the JSON in the first line.
+    if checks_region && args.json {
+        plan.check_region(&cluster.service.region, args.given);
+    }
     // Programs expect a single line.
     let announce = |news: &str| {
         if !args.json {
@@ -328,9 +336,6 @@ async fn prepare_cluster(
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
     plan.choose_names(&mut service, args.given, stored);
-    if !args.is_internal() {
-        plan.check_region(&service.region, args.given);
-    }
     let cluster = match &existing {
         Some(cluster) if !args.fresh => {
             cluster.agrees_with(&args.shape, folder)?;

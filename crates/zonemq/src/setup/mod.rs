@@ -98,7 +98,8 @@ impl SetupPlan {
         }
     }
 
-    /// Warns if the variables of AWS name another region than the one in which the file's queues are created.
+    /// Warns if the variables of AWS name another region than the one in which the file's queues are created. This is a
+    /// hint, so callers skip it with `--hints off`.
     pub(crate) fn check_region(&self, region: &str, given: GivenNames) {
         // The queues of ElasticMQ are found from any region.
         let file = self

@@ -141,7 +141,9 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     let stored: Option<TestData> = stored.and_then(|text| serde_json::from_slice(&text).ok());
     let stored = stored.as_ref().map(|it| [&it.region, &it.account]);
     plan.choose_names(&mut args.service, given, stored);
-    plan.check_region(&args.service.region, given);
+    if args.service.hints == Some(Switch::On) {
+        plan.check_region(&args.service.region, given);
+    }
     image::warn_of_unread_file(mounted);
     image::warn_of_persistence(&format!(
         "this server always keeps its data in {}, so mount a volume there",
