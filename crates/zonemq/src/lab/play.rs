@@ -37,7 +37,7 @@ pub(crate) struct PlayArgs {
     /// Grade the script as the answer to this bundled exercise, or to the one in your own file or link
     #[arg(long, conflicts_with = "without")]
     exercise: Option<String>,
-    /// Grade the links in this file. Each line has one, and before it the name of the student
+    /// Grade the links in this file. Each row has the name of a student and a link, as in the export of a form
     #[arg(long, value_name = "FILE", requires = "exercise")]
     links: Option<PathBuf>,
     /// Print the table, which is CSV, even for a single answer
@@ -100,6 +100,8 @@ fn how_to_grade(linked: &LinkedExercise) -> String {
 /// The option that gives the simulator an exercise.
 pub(super) struct ExerciseOption {
     pub(super) option: String,
+    /// The exercise as the links of its answers contain it, if that is known.
+    pub(super) in_links: Option<LinkedExercise>,
     /// The file that the option names, if it was made for that.
     _file: Option<NamedTempFile>,
 }
@@ -131,7 +133,16 @@ impl ExerciseOption {
     }
 
     fn naming(name: &str, file: Option<NamedTempFile>) -> ExerciseOption {
+        // A pipe could be read only once.
+        let in_links = match Exercise::named(name) {
+            Some(_) => Some(LinkedExercise::Named(name.to_owned())),
+            None => Some(Path::new(name))
+                .filter(|path| path.is_file())
+                .and_then(|path| text_file::read(path).ok())
+                .map(LinkedExercise::Own),
+        };
         ExerciseOption {
+            in_links,
             option: format!("--exercise={name}"),
             _file: file,
         }
