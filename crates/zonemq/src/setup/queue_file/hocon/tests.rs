@@ -1,5 +1,7 @@
 //! Tests of the syntax, errors and limits of HOCON.
 
+mod properties;
+
 use std::fmt::Write;
 use std::io::{self, ErrorKind};
 use std::path::Path;
