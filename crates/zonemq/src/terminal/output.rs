@@ -9,6 +9,9 @@
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
 
+use rustix::fs::{FileType, fstat};
+use rustix::io::Errno;
+
 use super::style::{escaped, styled};
 
 /// Like `println!`, but ignores a closed output.
@@ -58,8 +61,16 @@ pub(crate) fn error_text(complaint: &str) {
 fn check_written(written: io::Result<()>) {
     if let Err(error) = written
         && error.kind() != ErrorKind::BrokenPipe
+        && !is_closed_terminal(&error)
     {
         // Most likely the disk is full. Unwinding undoes what the command has started.
         panic!("cannot write the output: {error}");
     }
+}
+
+/// A closed terminal fails with the same error as a broken disk.
+fn is_closed_terminal(error: &io::Error) -> bool {
+    Errno::from_io_error(error) == Some(Errno::IO)
+        && fstat(io::stdout())
+            .is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::CharacterDevice)
 }
