@@ -37,6 +37,7 @@ mod replacement;
 mod restarts;
 mod scenario_runs;
 mod send_command;
+mod signals;
 mod slow_zones;
 mod spread_queues;
 mod surface;

@@ -13,6 +13,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
@@ -31,6 +32,22 @@ pub(crate) struct Held {
 const HOLDER: libc::off_t = 0;
 /// Also locked by the holder, and briefly by each process that has waited for its end.
 const END: libc::off_t = 1;
+
+/// How long a killed process may keep its locks and ports. `kill -9` returns before the kernel has released them.
+pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Like [`take`], but blocks for up to [`RELEASE_TIMEOUT`], in case the holder has just been killed.
+pub(crate) fn take_when_released(path: &Path) -> io::Result<Option<Held>> {
+    let deadline = Instant::now() + RELEASE_TIMEOUT;
+    loop {
+        let held = take(path)?;
+        if held.is_some() || Instant::now() > deadline {
+            return Ok(held);
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
 
 /// Takes the lock; `None` if a running process holds it. The file then contains our pid, for people; programs use
 /// [`holder`].
@@ -157,6 +174,22 @@ mod tests {
         wait_until_free(&path).expect("free");
         assert_eq!(holder(&path).expect("readable"), None);
         assert!(take(&path).expect("writable").is_some());
+    }
+
+    #[test]
+    fn lock_of_a_killed_process_is_taken_without_waiting_for_its_end_first() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("node.pid");
+        std::fs::write(&path, "").expect("writable");
+        let test = "lock_of_a_killed_process_is_taken_without_waiting_for_its_end_first";
+        let mut child = process_with_lock(test, &path, &byte(HOLDER, libc::F_WRLCK));
+        let began = Instant::now();
+        assert!(take_when_released(&path).expect("writable").is_none());
+        assert!(began.elapsed() >= RELEASE_TIMEOUT);
+
+        child.kill().expect("a living child");
+        assert!(take_when_released(&path).expect("writable").is_some());
+        child.wait().expect("a child");
     }
 
     #[test]

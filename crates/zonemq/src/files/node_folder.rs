@@ -90,5 +90,6 @@ fn try_lock_folder(folder: &Path, disk: &FileSystem) -> anyhow::Result<Option<He
     let shown = folder.display();
     disk.create_folder(folder)
         .with_context(|| format!("{shown} cannot be created"))?;
-    lock::take(&node_lock(folder)).with_context(|| format!("{shown} cannot be locked"))
+    lock::take_when_released(&node_lock(folder))
+        .with_context(|| format!("{shown} cannot be locked"))
 }

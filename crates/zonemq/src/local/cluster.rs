@@ -2,7 +2,7 @@
 
 mod folder;
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use zonemq_world::{Random, World, real::RealWorld};
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
 use crate::files::key_file;
+use crate::local::ports::check_free;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::ServiceArgs;
 use crate::options::{Auth, Tls, zone};
@@ -314,7 +315,7 @@ pub(super) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
         let offset = world.random().next_u64() % room;
         let first = PICKED_PORTS.start + u16::try_from(offset).unwrap_or_default();
         let ports = ports_from(first, count)?;
-        let free = |port: u16| TcpListener::bind(SocketAddr::new(HOST, port)).is_ok();
+        let free = |port: u16| check_free(SocketAddr::new(HOST, port)).is_ok();
         if ports
             .iter()
             .all(|port| free(*port) && free(*port + PEER_PORT_OFFSET))
@@ -332,7 +333,7 @@ pub(crate) fn free_port(cluster: &Cluster) -> Result<(SocketAddr, SocketAddr), F
     let last = cluster.nodes.iter().map(|node| node.api.port()).max();
     let next = last.unwrap_or(DEFAULT_PORT).saturating_add(1);
     let at = |port| SocketAddr::new(HOST, port);
-    let is_free = |port| TcpListener::bind(at(port)).is_ok();
+    let is_free = |port| check_free(at(port)).is_ok();
     let nearby = (next..next.saturating_add(PEER_PORT_OFFSET / 2))
         .find(|port| is_free(*port) && is_free(port.saturating_add(PEER_PORT_OFFSET)));
     let port = match nearby {

@@ -11,12 +11,28 @@ use crate::files::lock;
 
 /// How often a process checks whether its lock file still exists.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a process checks whether its parent's lock has another holder.
+const HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Resolves when no process holds the lock of this file; never if there is no file.
-pub(crate) async fn parent_ended(stop_with: Option<PathBuf>) {
-    match stop_with {
-        Some(path) => wait_on_thread(move || lock::wait_until_free(&path)).await,
-        None => std::future::pending().await,
+/// Resolves when the process that now holds the lock of this file has ended; never if there is no file.
+pub(crate) fn parent_ended(stop_with: Option<PathBuf>) -> impl Future<Output = ()> {
+    let holder = |path: &Path| lock::holder(path).ok().flatten();
+    let parent = stop_with.as_deref().and_then(holder);
+    async move {
+        let Some(path) = stop_with else {
+            return std::future::pending().await;
+        };
+        // The next `up` can take the lock before the waiting thread has seen it free.
+        let replaced = async {
+            while holder(&path).is_none_or(|it| Some(it) == parent) {
+                tokio::time::sleep(HOLDER_POLL_INTERVAL).await;
+            }
+        };
+        let file = path.clone();
+        tokio::select! {
+            () = wait_on_thread(move || lock::wait_until_free(&file)) => {}
+            () = replaced => {}
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The router of a local cluster, which serves its regional address.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
@@ -14,7 +14,7 @@ use crate::files::key_file;
 use crate::http::{self, Client};
 use crate::local::cluster::{Cluster, DataFolder, PEER_PORT_OFFSET, free_ports};
 use crate::local::launch::{self, Lifetime};
-use crate::local::open_files;
+use crate::local::{open_files, ports};
 use crate::terminal::output;
 
 /// From the port of the first node. It is no round number, at which people start a second cluster.
@@ -49,7 +49,7 @@ pub(crate) fn check_port(cluster: &Cluster, given: Option<u16>) -> Result<(), Fa
 
 /// Chooses the regional address: with the given port, the stored one or the usual one, or else any free one. Returns a
 /// warning too, if that port is taken.
-pub(crate) fn choose_address(
+pub(crate) async fn choose_address(
     cluster: &Cluster,
     given: Option<u16>,
 ) -> Result<(SocketAddr, Option<String>), Failure> {
@@ -58,8 +58,11 @@ pub(crate) fn choose_address(
         .or(cluster.regional.map(|it| it.port()))
         .or_else(usual);
     let wanted = wanted.filter(|port| *port != 0);
+    if let Some(port) = wanted {
+        ports::wait_for_release(listened(cluster, port)).await;
+    }
     let is_free = |port: &u16| {
-        !is_of_nodes(cluster, *port) && TcpListener::bind(listened(cluster, *port)).is_ok()
+        !is_of_nodes(cluster, *port) && ports::check_free(listened(cluster, *port)).is_ok()
     };
     let others = (0..TRIES).map_while(|_| free_ports(1).ok()?.first().copied());
     let port = wanted.into_iter().chain(others).find(is_free);

@@ -20,6 +20,7 @@ pub(crate) use self::restore::RestoreArgs;
 use crate::client::operator::local_client;
 use crate::client::{chaos, status};
 use crate::failure::Failure;
+use crate::files::lock;
 use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs};
 use crate::local::hints::HintPrinter;
@@ -323,7 +324,7 @@ async fn prepare_cluster(
         let timeout = if cluster.follows_up {
             launch::STOP_TIMEOUT
         } else {
-            Duration::ZERO
+            lock::RELEASE_TIMEOUT
         };
         if !launch::wait_until_gone(folder, &cluster.nodes, timeout).await? {
             return Err(already_running(folder));
@@ -374,7 +375,7 @@ async fn prepare_cluster(
     };
     ports::are_free(&cluster).await?;
     if !args.temporary {
-        let (address, warning) = router::choose_address(&cluster, args.regional_port)?;
+        let (address, warning) = router::choose_address(&cluster, args.regional_port).await?;
         cluster.regional = Some(address);
         warning.inspect(|warning| print_error!("{warning}"));
     }

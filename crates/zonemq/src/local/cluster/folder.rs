@@ -156,7 +156,7 @@ impl DataFolder {
 
     /// Takes the lock of `up`, so that only one process starts or supervises this cluster.
     pub(crate) fn lock_for_up(&self) -> anyhow::Result<Option<Held>> {
-        lock::take(&self.up_lock())
+        lock::take_when_released(&self.up_lock())
             .with_context(|| format!("{} cannot be locked", self.up_lock().display()))
     }
 
