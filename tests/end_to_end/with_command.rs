@@ -184,7 +184,7 @@ fn own_keys_and_region_take_effect_and_what_may_mislead_the_command_is_named() {
 fn aws_cli_gets_the_endpoint_of_the_cluster_only_for_its_services() {
     let (temporary, programs) = (folder(), folder());
     let aws = programs.path().join("aws");
-    std::fs::write(&aws, "#!/bin/sh\necho \"$1\"\n").expect("writable");
+    std::fs::write(&aws, "#!/bin/sh\necho \"${1%=http://*}\"\n").expect("writable");
     std::fs::set_permissions(aws, PermissionsExt::from_mode(0o755)).expect("it is ours");
     let calls =
         "aws --cli-binary-format raw sqs x; aws sts x; aws s3 ls; aws sns x --endpoint-url own";
@@ -252,7 +252,7 @@ fn awslocal_is_redirected_only_for_sqs_and_sns() {
         .expect("it runs");
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),
-        "--endpoint-url HERE sqs\n--endpoint-url HERE sns\nsts\ns3\n"
+        "--endpoint-url=HERE sqs\n--endpoint-url=HERE sns\nsts\ns3\n"
     );
     let by_path = with(
         temporary.path(),
@@ -261,7 +261,7 @@ fn awslocal_is_redirected_only_for_sqs_and_sns() {
     .output();
     assert_eq!(
         by_path.expect("it runs").stdout,
-        b"--endpoint-url HERE sqs\n"
+        b"--endpoint-url=HERE sqs\n"
     );
 }
 

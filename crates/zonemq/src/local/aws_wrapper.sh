@@ -17,5 +17,6 @@ awslocal:*) url='' ;;
 *:sts) url=$AWS_ENDPOINT_URL_STS ;;
 *) url=$AWS_ENDPOINT_URL ;;
 esac
-[ -z "$url" ] || [ "$url" != "$AWS_ENDPOINT_URL_SQS" ] || exec PROGRAM --endpoint-url "$url" "$@"
+# One word, because awslocal takes the first word without a dash for the service.
+[ -z "$url" ] || [ "$url" != "$AWS_ENDPOINT_URL_SQS" ] || exec PROGRAM --endpoint-url="$url" "$@"
 exec PROGRAM "$@"
