@@ -164,7 +164,7 @@ fn subscriber(
     };
     let wanted = &mut subscriber.wanted;
     for (name, value) in attributes {
-        match change(name, value)? {
+        match change(name, value, &format!("Unknown attribute {name}"))? {
             SubscriptionChange::Form(form) => wanted.form = Some(form),
             SubscriptionChange::Scope(_) | SubscriptionChange::Filter(None) => {}
             SubscriptionChange::Filter(Some(text)) => {
@@ -197,8 +197,8 @@ fn filter_scope(scope: &str) -> Result<FilterScope, String> {
     }
 }
 
-/// Parses a new value for an attribute.
-fn change(name: &str, value: &str) -> Result<SubscriptionChange, String> {
+/// Parses a new value for an attribute. `unknown` is the error if there is no attribute of this name.
+fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, String> {
     match name {
         "RawMessageDelivery" => match value.to_lowercase().as_str() {
             "true" => Ok(SubscriptionChange::Form(DeliveryFormat::Raw)),
@@ -234,7 +234,7 @@ fn change(name: &str, value: &str) -> Result<SubscriptionChange, String> {
         "ReplayPolicy" => {
             Err("ReplayPolicy: not supported, because topics do not archive messages".to_owned())
         }
-        _ => Err("AttributeName".to_owned()),
+        _ => Err(unknown.to_owned()),
     }
 }
 
@@ -308,7 +308,7 @@ pub(crate) fn set(
     let command = TopicCommand::SetSubscription {
         topic,
         subscription,
-        change: change(name, value).map_err(Error::invalid)?,
+        change: change(name, value, "AttributeName").map_err(Error::invalid)?,
     };
     Ok((asked(command), ResponseEncoder::done()))
 }

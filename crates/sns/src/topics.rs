@@ -85,8 +85,8 @@ pub(crate) fn create(
     }
     let contract = attributes.remove("Contract");
     for (name, value) in &attributes {
-        let unknown = "Attributes Reason: Unknown attribute";
-        check_attribute(&topic, name, value, unknown, caller)?;
+        let unknown = format!("Attributes Reason: Unknown attribute {name}");
+        check_attribute(&topic, name, value, &unknown, caller)?;
         check_delivery_policy(name, value, "Attributes Reason: ")?;
     }
     if let Some(contract) = contract {

@@ -181,3 +181,26 @@ fn tag_and_tag_key_lists_are_required_but_may_be_empty() {
         server.ok(operation, &[("ResourceArn", TOPIC), (list, "")]);
     }
 }
+
+#[test]
+fn unknown_attribute_of_a_new_topic_or_subscription_is_named() {
+    let mut server = server_with_a_topic();
+    let subscription = [
+        ("TopicArn", TOPIC),
+        ("Protocol", "http"),
+        ("Endpoint", "http://localhost/"),
+    ];
+    for (operation, input, name) in [
+        ("CreateTopic", &[("Name", "new")][..], "Colour"),
+        ("CreateTopic", &[("Name", "new")], "FifoThroughputScope"),
+        ("Subscribe", &subscription, "RawDelivery"),
+    ] {
+        let attribute = [
+            ("Attributes.entry.1.key", name),
+            ("Attributes.entry.1.value", "true"),
+        ];
+        let why = format!("Invalid parameter: Attributes Reason: Unknown attribute {name}");
+        let input = [input, &attribute].concat();
+        server.refuses(operation, &input, (400, "InvalidParameter", &why));
+    }
+}
