@@ -213,6 +213,49 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rejected_message_is_not_posted_again_while_its_dead_letter_queue_is_full() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let (topics, dead) = (Api::of(&cluster, 1), cluster.create_queue(1, "dead").await);
+    let other = cluster.create_queue(1, "other").await;
+    let (server, address) = HttpEndpoint::start().await;
+    let topic = topics.create_topic("orders", &[]).await;
+    let redrive = format!(r#"{{"deadLetterTargetArn":"{}"}}"#, dead.arn().await);
+    let endpoint = format!("http://{address}/");
+    topics
+        .subscribe(&topic, &endpoint, &[("RedrivePolicy", &redrive)])
+        .await;
+    let asked = server.answer("200 OK").await;
+    let link = asked["SubscribeURL"].as_str().expect("a link");
+    assert_eq!(web::get(link).await.expect("an answer").status(), 200);
+
+    topics.publish(&topic, "an order").await;
+    let (call, _) = server.listener.accept().await.expect("a call");
+    cluster.fault("disk-full", "n1");
+    until("sends are refused", async || {
+        other.message("probe").send().await.is_err()
+    })
+    .await;
+    answer_on(call, "404 Not Found").await;
+    let log = cluster.node_folder(1).join("node.log");
+    until("the dead letter is refused", async || {
+        let log = std::fs::read_to_string(&log).expect("a log");
+        log.contains("wait for its dead-letter queue")
+    })
+    .await;
+
+    cluster.stdout(&["fault", "heal"]);
+    let has_dead_letter = until("the message is a dead letter", async || {
+        cluster.advance_clock(1, Duration::from_secs(10)).await;
+        dead.counts().await.visible == 1
+    });
+    tokio::select! {
+        biased;
+        again = server.answer("404 Not Found") => panic!("posted again: {again}"),
+        () = has_dead_letter => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn old_messages_of_an_endpoint_that_has_failed_for_an_hour_become_dead_letters() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let (topics, dead) = (Api::of(&cluster, 1), cluster.create_queue(1, "dead").await);

@@ -4,6 +4,7 @@
 mod concurrency_limit;
 pub(crate) mod context;
 mod failures;
+mod given_up;
 mod hosts;
 mod server_address;
 pub(crate) mod tls;

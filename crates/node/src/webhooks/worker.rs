@@ -28,6 +28,7 @@ use zonemq_world::{Clock, Random, World};
 use super::concurrency_limit::Load;
 use super::context::WebhookContext;
 use super::failures::{Failures, Moment};
+use super::given_up::GivenUp;
 use super::hosts::{Host, Permit};
 use super::server_address::Server;
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
@@ -54,6 +55,7 @@ pub(super) struct Worker {
     links: Links,
     host: Arc<Host>,
     failures: Mutex<Failures>,
+    given_up: Mutex<GivenUp>,
 }
 
 /// The current settings of a subscription.
@@ -115,6 +117,7 @@ impl Worker {
             links,
             host,
             failures: Mutex::default(),
+            given_up: Mutex::default(),
         }
     }
 
@@ -312,6 +315,11 @@ impl Worker {
         let handle = received.message.receipt_handle;
         if let Some(request) = self.request(&received, settings).await {
             let body = request.body().clone();
+            let (sent_at, id) = (received.message.sent_at, received.message.id);
+            if self.given_up.lock().contains(sent_at, id) {
+                drop(permit);
+                return self.retire(received.message, body, settings).await;
+            }
             let chaos = self
                 .node
                 .config
@@ -361,13 +369,7 @@ impl Worker {
                     let command = Command::ChangeMessageVisibilities { queue, changes };
                     return self.ask(command).await.map(drop);
                 }
-                if !self
-                    .give_up(received.message.content, body, settings)
-                    .await?
-                {
-                    // The message returns after its visibility timeout.
-                    return Ok(());
-                }
+                return self.retire(received.message, body, settings).await;
             }
         }
         let handles = vec![handle];

@@ -5,7 +5,9 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 use zonemq_queue::command::{Command, CommandError, Notified, Outcome};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::{Content, ContentLocation, MessageAttributes, NewMessage};
+use zonemq_queue::message::{
+    Content, ContentLocation, MessageAttributes, NewMessage, ReceivedMessage,
+};
 use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 
@@ -15,8 +17,24 @@ use crate::routing::router::Unavailable;
 /// The most overdue messages that are given up in one step, and the size of their bodies at which it ends.
 const STEP_MESSAGES: usize = 100;
 const STEP_BYTES: u32 = 1 << 20;
-
 impl Worker {
+    /// Gives up a received message, and deletes it. If either fails, the message returns after its visibility timeout.
+    pub(super) async fn retire(
+        &self,
+        message: ReceivedMessage,
+        body: Bytes,
+        settings: &DeliverySettings,
+    ) -> Result<(), Unavailable> {
+        self.given_up.lock().insert(message.sent_at, message.id);
+        if self.give_up(message.content, body, settings).await? {
+            let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
+            let handles = vec![message.receipt_handle];
+            self.ask(Command::DeleteMessages { queue, handles }).await?;
+            self.given_up.lock().remove(message.sent_at, message.id);
+        }
+        Ok(())
+    }
+
     /// Gives up the old messages of a dead endpoint. If it hangs, its attempts end far more slowly than messages arrive.
     /// After an error or the time of one call, the rest waits for the next attempt: the endpoint may be repaired by then.
     pub(super) async fn give_up_overdue(&self) {
@@ -41,7 +59,12 @@ impl Worker {
         });
         let step = step.map(async |it| {
             let name = (it.message.receipt_handle.message, it.message.id);
-            self.give_up_unread(it, &settings).await?.then_some(name)
+            let sent_at = it.message.sent_at;
+            let is_gone = self.give_up_unread(it, &settings).await?;
+            is_gone.then(|| {
+                self.given_up.lock().remove(sent_at, name.1);
+                name
+            })
         });
         let results = join_all(step.collect::<Vec<_>>()).await;
         let messages: Vec<_> = results.iter().flatten().copied().collect();
@@ -84,7 +107,7 @@ impl Worker {
 
     /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. `body` is what the
     /// endpoint would have got. Returns whether the message can be deleted.
-    pub(super) async fn give_up(
+    async fn give_up(
         &self,
         content: Content,
         body: Bytes,
@@ -121,7 +144,11 @@ impl Worker {
                 Ok(true)
             }
             // A full disk, for example.
-            Some(_) => Ok(false),
+            Some(error) => {
+                let what = "has messages that wait for its dead-letter queue";
+                self.log_failure(&settings.server, what, &error.to_string());
+                Ok(false)
+            }
         }
     }
 }

@@ -1,0 +1,49 @@
+//! The messages of a subscription whose last attempt has failed, and which are not deleted yet. They return after each
+//! visibility timeout while the dead-letter queue is full, and must not be posted again. Only the leader knows them.
+
+use std::collections::BTreeSet;
+
+use zonemq_queue::ids::MessageId;
+use zonemq_queue::time::Millis;
+
+/// No queue keeps a message for longer.
+const MAX_RETENTION_MILLIS: u64 = 14 * 24 * 60 * 60 * 1000;
+
+/// Messages by the time at which they were sent.
+#[derive(Debug, Default)]
+pub(super) struct GivenUp(BTreeSet<(Millis, MessageId)>);
+
+impl GivenUp {
+    pub(super) fn contains(&self, sent_at: Millis, id: MessageId) -> bool {
+        self.0.contains(&(sent_at, id))
+    }
+
+    /// Also forgets messages that have expired.
+    pub(super) fn insert(&mut self, sent_at: Millis, id: MessageId) {
+        let has_expired = |(older, _): &(Millis, _)| older.0 + MAX_RETENTION_MILLIS < sent_at.0;
+        while self.0.first().is_some_and(has_expired) {
+            self.0.pop_first();
+        }
+        self.0.insert((sent_at, id));
+    }
+
+    pub(super) fn remove(&mut self, sent_at: Millis, id: MessageId) {
+        self.0.remove(&(sent_at, id));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn given_up_message_is_forgotten_only_after_the_longest_retention() {
+        let mut messages = GivenUp::default();
+        messages.insert(Millis(0), MessageId(1));
+        messages.insert(Millis(MAX_RETENTION_MILLIS), MessageId(2));
+        assert!(messages.contains(Millis(0), MessageId(1)));
+        messages.insert(Millis(MAX_RETENTION_MILLIS + 1), MessageId(3));
+        assert!(!messages.contains(Millis(0), MessageId(1)));
+        assert!(messages.contains(Millis(MAX_RETENTION_MILLIS), MessageId(2)));
+    }
+}
