@@ -5,12 +5,16 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use tempfile::TempDir;
+use tokio::net::TcpListener;
+use tokio::time::timeout;
 use zonemq_tests::binary::{self, words};
+use zonemq_tests::cluster::Status;
 use zonemq_tests::single_node::SingleNode;
 use zonemq_tests::wait::until;
 
@@ -92,32 +96,39 @@ fn closed_terminal_does_not_end_a_command_but_a_full_disk_does() {
     assert!(!succeeds(full.expect("a device").into()));
 }
 
-#[test]
-fn up_starts_at_the_same_addresses_right_after_its_processes_were_killed() {
+/// A killed process ends within milliseconds, so this test ends each obstacle only after `up` has met it.
+#[tokio::test]
+async fn up_waits_for_nodes_and_ports_that_are_about_to_be_released() {
     let home = tempfile::tempdir().expect("a folder");
-    let start = || {
+    let printed = |line| {
         let mut command = binary::command();
-        command.args(words("up --detach --json --zones a --port 0 --data data"));
-        let started = command.current_dir(&home).output().expect("it runs");
-        assert!(started.status.success(), "{started:?}");
-        assert!(
-            !binary::errors(&started).contains("is taken"),
-            "{started:?}"
-        );
+        let ended = command.args(words(line)).current_dir(&home).output();
+        ended.expect("it runs").stdout
     };
-    let mut up = Up::start(&home, TERMINAL);
-    up.wait_until_ready();
-    let kill_all = |pids: [Pid; 2]| {
-        for pid in pids {
-            kill(pid, Signal::SIGKILL).expect("it runs");
-        }
+    printed("up --detach --zones a --port 0 --data data");
+    let status = printed("status --json --data data");
+    let status: Status = serde_json::from_slice(&status).expect("a status");
+    let [node, _] = servers(&home);
+    let stop = |mut up: Up| {
+        up.wait_until_ready();
+        kill(pid_of(&up.0), Signal::SIGTERM).expect("it runs");
+        assert_eq!(up.0.wait().expect("a child").code(), Some(0));
     };
-    kill_all(servers(&home));
-    up.0.kill().expect("it runs");
-    for _ in 0..5 {
-        start();
-        kill_all(servers(&home));
-    }
+
+    let (up, lock) = (Up::start(&home, TERMINAL), home.path().join("data/up.pid"));
+    until("it has its lock", async || {
+        pid_in(&lock) == Some(pid_of(&up.0))
+    })
+    .await;
+    kill(node, Signal::SIGKILL).expect("it runs");
+    stop(up);
+
+    let port = TcpListener::bind(status.nodes[0].api).await;
+    let port = port.expect("it is free");
+    let up = Up::start(&home, TERMINAL);
+    let asked = timeout(Duration::from_mins(1), port.accept()).await;
+    drop((port, asked.expect("`up` asks who has its port")));
+    stop(up);
 }
 
 #[tokio::test]
