@@ -18,6 +18,7 @@ use crate::protocol::query::Format;
 use crate::protocol::query::output::{ESCAPE_GROWTH_BYTES, escaped_characters};
 use crate::protocol::{Protocol, Refusal, json};
 use crate::queue_address::is_region_open;
+use crate::queue_attributes::Ignored;
 use crate::topic_signatures::Signatures;
 
 /// Whether a request is for SQS by its target, its path and its signature, like those of all current SDKs. No other
@@ -127,15 +128,15 @@ impl Call {
         matches!(&self.completion, Completion::Refused(error) if error.code == ErrorCode::BatchEntryIdsNotDistinct)
     }
 
-    /// Whether this is a `CreateQueue` whose attribute `QueueName` a server for tests has dropped. AWS refuses it.
-    pub fn ignores_name_attribute(&self) -> bool {
-        matches!(
-            self.completion,
-            Completion::QueueUrl {
-                ignores_name_attribute: true,
-                ..
-            }
-        )
+    /// Whether this is a `CreateQueue` with the properties of a CloudFormation queue. A server for tests has dropped its
+    /// attribute `QueueName`, which AWS refuses.
+    pub fn is_from_template(&self) -> bool {
+        matches!(self.completion, Completion::QueueUrl { ignored, .. } if ignored != Ignored::Nothing)
+    }
+
+    /// Whether tags or unresolved values of the template were dropped too.
+    pub fn ignores_properties(&self) -> bool {
+        matches!(self.completion, Completion::QueueUrl { ignored, .. } if ignored == Ignored::Properties)
     }
 
     /// The approximate size of the response to a receive, if escaping makes it more than twice as large as its messages. A

@@ -3,11 +3,13 @@
 mod changes;
 mod redrive;
 mod selection;
+mod template;
 
 use std::collections::BTreeMap;
 
 pub(crate) use changes::{QueueType, changes, subject_of, wanted_type};
 pub(crate) use selection::Selection;
+pub(crate) use template::{Ignored, remove_properties};
 
 use crate::shapes::Text;
 

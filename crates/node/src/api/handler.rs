@@ -183,8 +183,13 @@ async fn read<'a>(
     }
     let (call, identity) = decoded.map_err(Rejection::Failed)?;
     check_link(node, &request, &call).map_err(Rejection::Failed)?;
-    if matches!(&call, Call::Queues(call) if call.ignores_name_attribute()) {
+    if matches!(&call, Call::Queues(call) if call.is_from_template()) {
         let hint = "CreateQueue has ignored the attribute QueueName, which AWS refuses: remove it from Attributes";
+        node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
+    }
+    if matches!(&call, Call::Queues(call) if call.ignores_properties()) {
+        let hint = "CreateQueue has ignored Tags, or a property of the template with Ref or Fn::, because the request \
+                    does not contain their values";
         node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
     }
     if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call) {

@@ -11,3 +11,4 @@ pub(crate) mod queue_file;
 pub(crate) mod queue_lookup;
 mod queue_metrics;
 pub(crate) mod service_call;
+mod template_queues;

@@ -8,7 +8,9 @@ use super::{Completion, Plan};
 use crate::caller::Caller;
 use crate::error::{Error, ErrorCode};
 use crate::queue_address::{QueueUrls, is_queue_name, own_queue};
-use crate::queue_attributes::{QueueAttributesInput, QueueType, changes, subject_of, wanted_type};
+use crate::queue_attributes::{
+    Ignored, QueueAttributesInput, QueueType, changes, remove_properties, subject_of, wanted_type,
+};
 use crate::shapes::{Text, required};
 use crate::tags::{TagsInput, checked};
 
@@ -27,11 +29,11 @@ pub(super) struct Input<'a> {
 pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let name = required(input.queue_name.as_ref(), "QueueName")?;
     let mut attributes = input.attributes.unwrap_or_default();
-    let given = attributes.len();
-    if caller.is_for_tests {
-        // serverless-offline-sqs sends all properties of a CloudFormation resource as attributes.
-        attributes.retain(|name, _| name.as_str() != "QueueName");
-    }
+    let ignored = if caller.is_for_tests {
+        remove_properties(&mut attributes, name)
+    } else {
+        Ignored::Nothing
+    };
     let queue = own_queue(name, caller);
     check_name(&queue, wanted_type(&attributes))?;
     let url = QueueUrls::for_caller(caller).of(&queue);
@@ -47,7 +49,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         completion: Completion::QueueUrl {
             url,
             subject: subject_of(&attributes),
-            ignores_name_attribute: attributes.len() < given,
+            ignored,
         },
     })
 }

@@ -8,6 +8,7 @@ use crate::arn::is_account;
 use crate::caller::Caller;
 use crate::error::{Error, Subject};
 use crate::queue_address::{QueueUrls, is_queue_name};
+use crate::queue_attributes::Ignored;
 use crate::shapes::{Text, given, required};
 
 #[derive(Debug, Default, Deserialize)]
@@ -32,7 +33,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
         completion: Completion::QueueUrl {
             url,
             subject: Subject::Request,
-            ignores_name_attribute: false,
+            ignored: Ignored::Nothing,
         },
     })
 }

@@ -36,6 +36,7 @@ use crate::error::{Error, ErrorCode, Subject, refused};
 use crate::operation_name::OperationName;
 use crate::protocol::Protocol;
 use crate::queue_address::queue_of;
+use crate::queue_attributes::Ignored;
 use crate::shapes::Text;
 
 /// How to execute a valid request.
@@ -131,7 +132,7 @@ pub(crate) enum Completion {
     QueueUrl {
         url: String,
         subject: Subject,
-        ignores_name_attribute: bool,
+        ignored: Ignored,
     },
     ListQueues(list_queues::Completion),
     GetQueueAttributes(get_queue_attributes::Completion),

@@ -28,7 +28,7 @@ const DIFFERENCES: &[Difference] = &[
         },
     ),
     (
-        "servers for tests ignore the attribute QueueName in CreateQueue",
+        "servers for tests accept the properties of a CloudFormation queue in CreateQueue",
         |server| {
             let for_tests = Defaults {
                 is_for_tests: true,
@@ -42,7 +42,42 @@ const DIFFERENCES: &[Difference] = &[
             let with = create(&input("QueueName")).expect("a call");
             let without = create(&input("DelaySeconds")).expect("a call");
             assert_eq!(with.command(), without.command());
-            assert!(with.ignores_name_attribute() && !without.ignores_name_attribute());
+            assert!(with.is_from_template() && !without.is_from_template());
+            let redrive = |arn: Value| json!({"deadLetterTargetArn": arn, "maxReceiveCount": 1});
+            let sources = json!([{"Fn::GetAtt": ["Orders", "Arn"]}]);
+            let allow = json!({"redrivePermission": "byQueue", "sourceQueueArns": sources});
+            for (property, value, is_lost) in [
+                ("FifoQueue", "false".to_owned(), false),
+                ("ContentBasedDeduplication", "false".to_owned(), false),
+                ("Tags", "[object Object],[object Object]".to_owned(), true),
+                ("VisibilityTimeout", json!({"Ref": "T"}).to_string(), true),
+                ("RedriveAllowPolicy", allow.to_string(), true),
+                (
+                    "RedrivePolicy",
+                    redrive(json!({"Fn::Sub": "x"})).to_string(),
+                    true,
+                ),
+                (
+                    "RedrivePolicy",
+                    redrive(json!(arn("undefined"))).to_string(),
+                    true,
+                ),
+            ] {
+                let mut template = input("QueueName");
+                template["Attributes"][property] = json!(value);
+                let call = create(&template).expect(property);
+                assert_eq!(call.command(), without.command(), "{property}");
+                assert_eq!(call.ignores_properties(), is_lost, "{property}");
+            }
+            for (property, value) in [
+                ("Tag", "x"),
+                ("VisibilityTimeout", "soon"),
+                ("FifoQueue", "true"),
+            ] {
+                let mut template = input("QueueName");
+                template["Attributes"][property] = json!(value);
+                assert!(create(&template).is_err(), "{property}");
+            }
             assert!(create(&input("Tags")).is_err());
             let refused = server.refused("CreateQueue", &input("QueueName"));
             assert_eq!(refused.code, "InvalidAttributeName");
