@@ -90,7 +90,13 @@ impl Message {
             sns.insert(in_event.to_owned(), url);
         }
         sns.entry("Subject").or_insert(Value::Null);
-        sns.entry("MessageAttributes").or_insert(json!({}));
+        let attributes = sns.entry("MessageAttributes").or_insert(json!({}));
+        let attributes = attributes.as_object_mut().into_iter().flatten();
+        for kind in attributes.filter_map(|(_, it)| it.get_mut("Type")) {
+            if kind.as_str().is_some_and(is_passed_as_string) {
+                *kind = json!("String");
+            }
+        }
         if let Some(id) = sns.get("MessageId").and_then(Value::as_str) {
             id.clone_into(&mut self.id);
         }
@@ -114,6 +120,11 @@ impl Message {
             json: json.to_string(),
         }
     }
+}
+
+/// Whether SNS gives Lambda an attribute of this type as a `String`.
+fn is_passed_as_string(kind: &str) -> bool {
+    kind == "String.Array" || kind.split('.').next() == Some("Number")
 }
 
 /// The JSON of an event with these records.
@@ -194,6 +205,23 @@ mod tests {
             },
         });
         assert_eq!(parsed(record), expected);
+    }
+
+    #[test]
+    fn event_of_a_topic_has_numbers_and_arrays_as_strings() {
+        for (published, value, passed) in [
+            ("Number", "12", "String"),
+            ("Number.float", "1.5", "String"),
+            ("String.Array", r#"["a", 1]"#, "String"),
+            ("String", "a", "String"),
+            ("Binary", "AAE=", "Binary"),
+        ] {
+            let attributes = |kind| json!({ "a": { "Type": kind, "Value": value } });
+            let envelope =
+                json!({ "TopicArn": "topic", "MessageAttributes": attributes(published) });
+            let record = parsed(message(&envelope.to_string(), json!({})).into_topic_record());
+            assert_eq!(record["Sns"]["MessageAttributes"], attributes(passed));
+        }
     }
 
     #[test]
