@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{QueueAttributeName, SendMessageBatchRequestEntry};
 use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
@@ -67,6 +69,20 @@ impl Port {
     }
 
     fn serve(&self) -> Function {
+        self.serve_with(|routes| routes)
+    }
+
+    /// Serves like Werkzeug, which answers `GET /` with 404 and this type of error.
+    fn serve_as_werkzeug(&self, error: &'static str) -> Function {
+        let not_found = (StatusCode::NOT_FOUND, [("x-amzn-errortype", error)]);
+        let named = async |response: Response| ([("server", "Werkzeug/3.1.9")], response);
+        self.serve_with(|routes| {
+            let routes = routes.route("/", axum::routing::get(not_found));
+            routes.layer(axum::middleware::map_response(named))
+        })
+    }
+
+    fn serve_with(&self, change: impl FnOnce(axum::Router) -> axum::Router) -> Function {
         async fn handle(State(calls): State<mpsc::Sender<Call>>, body: String) -> String {
             let event = serde_json::from_str(&body).expect("JSON");
             let (response, responded) = oneshot::channel();
@@ -74,7 +90,7 @@ impl Port {
             responded.await.unwrap_or_default()
         }
         let (sender, calls) = mpsc::channel(1);
-        let routes = axum::Router::new().fallback(handle).with_state(sender);
+        let routes = change(axum::Router::new().fallback(handle).with_state(sender));
         let listener = bound(self.reserved.local_addr().expect("bound")).listen(128);
         let server = tokio::spawn(async { axum::serve(listener?, routes).await });
         Function { calls, server }
@@ -244,6 +260,47 @@ async fn batch_whose_function_has_gone_waits_for_it_without_another_receive() {
     call.respond("null");
     until_counts(&orders, Counts::NONE).await;
     assert_eq!(dead.counts().await, Counts::NONE);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_response_is_a_failure_only_from_sam_and_after_a_result() {
+    for (error, is_sam) in [("PathNotFoundLocally", true), ("NotFound", false)] {
+        let (cluster, orders, _) = with_one_receive().await;
+        let port = Port::new();
+        let mut function = port.serve_as_werkzeug(error);
+        let url = format!("{}2015-03-31/functions/Charge/invocations", port.url);
+        let mut trigger = Trigger::start(&cluster, &url, "orders").await;
+        for response in ["", "null", ""] {
+            until_counts(&orders, Counts::NONE).await;
+            orders.send("shoes").await;
+            function.next().await.respond(response);
+        }
+        if is_sam {
+            trigger.says("--warm-containers").await;
+            trigger.says("the call has probably timed out").await;
+        }
+        trigger.interrupt();
+        trigger.says("stopping after the open calls").await;
+        assert!(trigger.child.wait().await.expect("it ends").success());
+        assert_eq!(orders.counts().await == Counts::NONE, !is_sam);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn call_to_the_emulator_keeps_its_place_after_a_timeout_until_it_ends() {
+    let (cluster, orders, _) = with_one_receive().await;
+    let port = Port::new();
+    let mut function = port.serve();
+    let url = format!("{}2015-03-31/functions/function/invocations", port.url);
+    let mut trigger = Trigger::start(&cluster, &url, "orders --timeout 1").await;
+    orders.send("slow").await;
+    let slow = function.next().await;
+    trigger.says("the call timed out after 1 s").await;
+    orders.send("later").await;
+    trigger.says("still works on a call that timed out").await;
+    assert!(function.calls.is_empty());
+    slow.respond("null");
+    assert_eq!(function.next().await.records()[0]["body"], "later");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,23 +2,29 @@
 
 use std::collections::BTreeSet;
 use std::ops::AddAssign;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::{self, Record};
-use crate::function::{CallError, Function};
+use crate::function::{CallError, Called, Function};
 use crate::mapping::{Mapping, Source};
 use crate::notice::Notice;
 use crate::queue::{Description, Queue, RETRY_PAUSE, SqsError};
 use crate::response::{Outcome, retry_delay};
+use crate::server::Turn;
 
 /// A batch whose function cannot be reached is hidden for this time, again and again.
 const HOLD: Duration = Duration::from_mins(1);
 /// A shorter pause is not reported: a function may start a moment after its trigger.
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
+/// A batch that waits longer for its turn is held.
+const HOLD_AFTER: Duration = Duration::from_millis(100);
+/// No function has a shorter timeout.
+const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a trigger has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +55,7 @@ pub(crate) struct Delivery {
     /// Its sender sets it to true, or is dropped.
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) has_warned: AtomicBool,
+    pub(crate) has_warned_of_timeout: AtomicBool,
     /// Since when nothing can be delivered, and whether that has been reported.
     pub(crate) pause: watch::Sender<Option<(Instant, bool)>>,
 }
@@ -59,13 +66,23 @@ impl Delivery {
         let mut totals = Totals::default();
         let limit = self.mapping.timeout_with(queue.visibility_timeout);
         while !records.is_empty() {
-            let count = event::fitting(&records);
+            let turn = self.wait_for_turn(queue, &mut records).await;
+            if records.is_empty() {
+                break;
+            }
+            let (count, began) = (event::fitting(&records), Instant::now());
             let outcome = match self
                 .function
-                .call(event::event(&records[..count]), limit)
+                .call(event::event(&records[..count]), limit, turn)
                 .await
             {
-                Ok(response) => {
+                Ok(Called {
+                    response,
+                    may_be_timeout,
+                }) => {
+                    if may_be_timeout {
+                        self.warn_of_timeout(began.elapsed()).await;
+                    }
                     let ids: BTreeSet<&str> =
                         records[..count].iter().map(|it| it.id.as_str()).collect();
                     response.outcome(&ids, self.mapping.batching().partial_failures)
@@ -88,6 +105,42 @@ impl Delivery {
             totals += self.settle(queue, called, &outcome).await;
         }
         totals
+    }
+
+    /// Waits for the open call of another function with the same URL. The messages stay hidden meanwhile, and then get their
+    /// whole visibility timeout. Only those that are still ours remain in `records`, and none if the trigger stops.
+    async fn wait_for_turn(&self, queue: &Description, records: &mut Vec<Record>) -> Option<Turn> {
+        let mut waiting = pin!(self.function.turn());
+        let mut renewal = None;
+        loop {
+            let turn = timeout(HOLD_AFTER, &mut waiting).await;
+            let time = match &turn {
+                Ok(_) if renewal.is_none() => return turn.ok().flatten(),
+                _ if self.is_stopped() => Duration::ZERO,
+                Ok(_) => queue.visibility_timeout,
+                // Without a visibility timeout, the messages are no longer in flight, and cannot be hidden.
+                Err(_) if queue.visibility_timeout.is_zero() => continue,
+                Err(_) if renewal.is_some_and(|at| Instant::now() < at) => continue,
+                Err(_) => HOLD,
+            };
+            renewal = Some(Instant::now() + HOLD / 3);
+            let hidden = self.queue.hide(queue, records, time).await;
+            *records = hidden.unwrap_or_default();
+            if self.is_stopped() && time.is_zero() {
+                records.clear();
+                return None;
+            }
+            if let Ok(turn) = turn {
+                return turn;
+            }
+        }
+    }
+
+    /// Reports the first empty response of SAM, and later ones unless they came too soon for a timeout.
+    async fn warn_of_timeout(&self, took: Duration) {
+        if !self.has_warned_of_timeout.swap(true, Ordering::Relaxed) || took >= SHORTEST_TIMEOUT {
+            self.tell(Notice::PossibleTimeout).await;
+        }
     }
 
     /// Keeps messages until the function answers, so that they use up no further receive. Returns those that are still

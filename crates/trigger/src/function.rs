@@ -2,24 +2,33 @@
 
 use std::error::Error;
 use std::fmt;
+use std::pin::pin;
 use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use http::header::{CONNECTION, CONTENT_TYPE};
+use http::header::{CONNECTION, CONTENT_TYPE, SERVER};
 use reqwest::Url;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::event::MAX_PAYLOAD_BYTES;
-use crate::response::Response;
+use crate::response::{EMPTY_FROM_SAM, Response};
+use crate::server::{Server, Turn};
 
 /// A server that has answered within this time is not probed.
 const TRUSTED_FOR: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The forwarded port of a container accepts a connection, and closes it within this time if nothing listens inside.
 const FORWARDER_CLOSES_IN: Duration = Duration::from_millis(50);
+/// The runtime interface emulator serves only this function.
+const EMULATOR_PATH: &str = "/functions/function/invocations";
+/// The longest wait for the emulator after a timeout. By default, it ends a call after 300 seconds.
+const EMULATOR_ENDS_CALL_IN: Duration = Duration::from_secs(310);
+const RECOGNITION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An `http` or `https` URL. It is shown without its password.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +60,16 @@ impl FunctionUrl {
     pub fn origin(&self) -> String {
         self.0.origin().ascii_serialization()
     }
+
+    /// The same text for all usual spellings of a URL on this machine.
+    fn normalized(&self) -> String {
+        let host = match self.0.host_str().unwrap_or_default() {
+            "127.0.0.1" | "[::1]" | "0.0.0.0" => "localhost",
+            host => host,
+        };
+        let port = self.0.port_or_known_default().unwrap_or_default();
+        format!("{host}:{port}{}", self.0.path())
+    }
 }
 
 /// A call without a response.
@@ -62,38 +81,123 @@ pub(crate) enum CallError {
     Failed(String),
 }
 
-/// The server of a function.
+/// The response to a call.
 #[derive(Debug)]
+pub(crate) struct Called {
+    pub(crate) response: Response,
+    /// Whether it is an empty response of SAM, and nothing shows whether that is a success or a timeout.
+    pub(crate) may_be_timeout: bool,
+}
+
+/// The server of a function.
+#[derive(Clone, Debug)]
 pub(crate) struct Function {
     url: FunctionUrl,
     http: reqwest::Client,
     /// When it has last answered; `None` if it has not since the start, or since it failed to.
     answered: watch::Sender<Option<Instant>>,
+    server: Arc<Server>,
+    /// Whether calls must never overlap. A higher concurrency shows that the server is not the emulator.
+    takes_turns: bool,
 }
 
 impl Function {
-    pub(crate) fn new(url: FunctionUrl, http: reqwest::Client) -> Function {
-        let answered = watch::Sender::new(None);
+    pub(crate) fn new(url: FunctionUrl, concurrency: usize, http: reqwest::Client) -> Function {
         Function {
+            server: Server::at(url.normalized()),
+            takes_turns: concurrency == 1 && url.0.path().ends_with(EMULATOR_PATH),
+            answered: watch::Sender::new(None),
             url,
             http,
-            answered,
         }
     }
 
-    pub(crate) async fn call(&self, event: String, limit: Duration) -> Result<Response, CallError> {
-        let response = timeout(limit, self.post(event)).await.unwrap_or_else(|_| {
+    /// Waits until a call can start. `None` if calls may overlap.
+    pub(crate) async fn turn(&self) -> Option<Turn> {
+        if self.takes_turns {
+            Some(self.server.clone().turn().await)
+        } else {
+            None
+        }
+    }
+
+    pub(crate) async fn call(
+        &self,
+        event: String,
+        limit: Duration,
+        turn: Option<Turn>,
+    ) -> Result<Called, CallError> {
+        let posted = match turn {
+            Some(turn) => self.post_in_turn(event, limit, turn).await,
+            None => timeout(limit, self.post(event)).await.ok(),
+        };
+        let posted = posted.unwrap_or_else(|| {
             let seconds = limit.as_secs_f64();
             Err(CallError::Failed(format!(
                 "the call timed out after {seconds} s"
             )))
         });
         self.answered
-            .send_replace(response.is_ok().then(Instant::now));
-        response
+            .send_replace(posted.is_ok().then(Instant::now));
+        let (response, is_from_werkzeug) = posted?;
+        let returns_results = &self.server.returns_results;
+        if is_from_werkzeug && response.shows_results() {
+            returns_results.store(true, Ordering::Relaxed);
+        }
+        let may_be_timeout = is_from_werkzeug && response.is_empty_success() && self.is_sam().await;
+        if may_be_timeout && returns_results.load(Ordering::Relaxed) {
+            return Err(CallError::Failed(EMPTY_FROM_SAM.to_owned()));
+        }
+        Ok(Called {
+            response,
+            may_be_timeout,
+        })
     }
 
-    async fn post(&self, event: String) -> Result<Response, CallError> {
+    /// Returns `None` after the `limit`. The call then stays open in a task of its own, which keeps the turn.
+    async fn post_in_turn(
+        &self,
+        event: String,
+        limit: Duration,
+        turn: Turn,
+    ) -> Option<Result<(Response, bool), CallError>> {
+        let (function, (sender, posted)) = (self.clone(), oneshot::channel());
+        tokio::spawn(async move {
+            let mut posting = pin!(function.post(event));
+            if let Ok(result) = timeout(limit, &mut posting).await {
+                // Fails if the trigger was cancelled.
+                let _ = sender.send(result);
+            } else {
+                turn.mark_overdue();
+                drop(sender);
+                let _ = timeout(EMULATOR_ENDS_CALL_IN, posting).await;
+            }
+            drop(turn);
+        });
+        posted.await.ok()
+    }
+
+    /// Asks a server that is built on Werkzeug whether it is SAM's, once. Every Flask application is built on it too.
+    async fn is_sam(&self) -> bool {
+        if let Some(is_sam) = self.server.is_sam.get() {
+            return *is_sam;
+        }
+        let mut root = self.url.0.clone();
+        root.set_path("/");
+        root.set_query(None);
+        let request = self.http.get(root).header(CONNECTION, "close");
+        let Ok(response) = request.timeout(RECOGNITION_TIMEOUT).send().await else {
+            // SAM may just have been stopped, together with the container of this call.
+            return self.url.0.path().starts_with("/2015-03-31/functions/");
+        };
+        let error = response.headers().get("x-amzn-errortype");
+        let is_sam =
+            response.status() == 404 && error.is_some_and(|it| it == "PathNotFoundLocally");
+        *self.server.is_sam.get_or_init(|| is_sam)
+    }
+
+    /// Returns the response, and whether its server is built on Werkzeug.
+    async fn post(&self, event: String) -> Result<(Response, bool), CallError> {
         let failed = |error: reqwest::Error| {
             if error.is_connect() {
                 CallError::NotStarted(self.no_answer(&error))
@@ -118,16 +222,25 @@ impl Function {
                 return Err(CallError::Failed("the response exceeds 6 MB".to_owned()));
             }
         }
-        Ok(Response {
+        let server = response.headers().get(SERVER);
+        let is_from_werkzeug = server.is_some_and(|it| it.as_bytes().starts_with(b"Werkzeug"));
+        let response = Response {
             status: response.status().as_u16(),
             has_error_header: response.headers().contains_key("x-amz-function-error"),
             body: String::from_utf8_lossy(&body).into_owned(),
-        })
+        };
+        Ok((response, is_from_werkzeug))
     }
 
     /// Checks whether the server answers, or says why not. It sends no request, which a simple server would take for a
     /// call.
     pub(crate) async fn probe(&self) -> Result<(), String> {
+        if self.takes_turns && self.server.is_overdue() {
+            return Err(format!(
+                "{} still works on a call that timed out: set AWS_LAMBDA_FUNCTION_TIMEOUT for the emulator",
+                self.url
+            ));
+        }
         let answered = *self.answered.borrow();
         if answered.is_some_and(|at| at.elapsed() < TRUSTED_FOR) {
             return Ok(());
@@ -168,4 +281,24 @@ pub(crate) fn cause(mut error: &dyn Error) -> String {
         error = inner;
     }
     error.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_of_a_local_url_share_one_server() {
+        let server = |url: &str| Server::at(url.parse::<FunctionUrl>().unwrap().normalized());
+        let first = server("http://localhost:9000/f");
+        for (url, is_same) in [
+            ("http://127.0.0.1:9000/f", true),
+            ("http://[::1]:9000/f", true),
+            ("http://localhost:9001/f", false),
+            ("http://localhost:9000/g", false),
+            ("http://other:9000/f", false),
+        ] {
+            assert_eq!(Arc::ptr_eq(&first, &server(url)), is_same, "{url}");
+        }
+    }
 }

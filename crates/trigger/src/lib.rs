@@ -2,7 +2,7 @@
 //! another program, which serves Lambda's Invoke API. To the cluster, a trigger is an ordinary client.
 //!
 //! `poller` receives a batch whenever a call can start, and `delivery` takes it from there: it calls the `function`, and
-//! deletes from the `queue` what has succeeded. The decisions are pure:
+//! deletes from the `queue` what has succeeded. Functions with the same URL share a `server`. The decisions are pure:
 //!
 //! - `mapping`: which settings AWS accepts
 //! - `event`: what the function gets
@@ -17,6 +17,7 @@ mod notice;
 mod poller;
 mod queue;
 mod response;
+mod server;
 
 pub use self::delivery::Totals;
 pub use self::function::FunctionUrl;

@@ -47,7 +47,7 @@ impl Trigger {
         let description = queue.describe().await?;
         mapping.check_visibility(description.visibility_timeout)?;
         Ok(Trigger {
-            function: Function::new(mapping.url.clone(), http),
+            function: Function::new(mapping.url.clone(), mapping.concurrency, http),
             mapping,
             queue,
             description,
@@ -65,6 +65,7 @@ impl Trigger {
             notices,
             stop,
             has_warned: AtomicBool::new(false),
+            has_warned_of_timeout: AtomicBool::new(false),
             pause: watch::Sender::new(None),
         });
         let window = delivery.mapping.batching().window;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-/// The runtime interface emulator and `sam local` report a timeout with status 200 and this text.
+/// The runtime interface emulator, and SAM with warm containers, report a timeout with status 200 and this text.
 const TIMED_OUT: &str = "Task timed out";
 /// The waits of Lambda after the first and the second failure of an asynchronous call.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_mins(1), Duration::from_mins(2)];
@@ -18,6 +18,9 @@ pub(crate) struct Response {
     pub(crate) has_error_header: bool,
     pub(crate) body: String,
 }
+
+/// The reason for a failure that SAM shows only by an empty body.
+pub(crate) const EMPTY_FROM_SAM: &str = "the call has probably timed out: SAM's response is empty, although this function returns results";
 
 /// What a call has done with its batch.
 #[derive(Debug, PartialEq, Eq)]
@@ -56,6 +59,24 @@ impl Response {
             (Err(mistake), true) => Outcome::Failed(format!("{mistake}: {body}")),
             (Err(_), false) => Outcome::Succeeded,
         }
+    }
+
+    /// Whether this looks like the success of a handler without a result.
+    pub(crate) fn is_empty_success(&self) -> bool {
+        self.body.trim().is_empty() && self.error(None).is_none()
+    }
+
+    /// Whether this shows that a success of the function has a body. Most errors do not, because a .NET handler without a result
+    /// has them too. A stack trace of Python or Node.js does: these runtimes answer at least `null`.
+    pub(crate) fn shows_results(&self) -> bool {
+        let json: Option<Value> = serde_json::from_str(&self.body).ok();
+        if self.error(json.as_ref()).is_none() {
+            return !self.body.trim().is_empty();
+        }
+        json.is_some_and(|error| {
+            let frame = error["stackTrace"][0].as_str().unwrap_or_default();
+            frame.starts_with("  File \"") || error["trace"].is_array()
+        })
     }
 
     /// The error of the function. Each local server reports it in another way, and AWS only by the header.
@@ -125,6 +146,7 @@ mod tests {
     #[test]
     fn failure_is_recognized_in_the_form_of_each_local_server() {
         let thrown = r#"{"errorMessage": "no card", "errorType": "Error", "trace": []}"#;
+        let exited = r#"{"errorType": "Runtime.ExitError", "errorMessage": "exit status 1"}"#;
         let timeout = "Task timed out after 3.00 seconds";
         for (status, has_header, body, reason) in [
             // AWS and serverless-offline.
@@ -133,10 +155,12 @@ mod tests {
             (200, true, "", "the function reported an error"),
             // cargo lambda.
             (500, false, thrown, "Error: no card"),
-            // The runtime interface emulator, and sam local.
+            // The runtime interface emulator, and SAM with warm containers.
             (200, false, thrown, "Error: no card"),
             (200, false, timeout, timeout),
-            (400, false, "busy", "status 400 instead of 200 busy"),
+            // The runtime interface emulator, after the handler has exited.
+            (502, false, exited, "Runtime.ExitError: exit status 1"),
+            // Other servers.
             (429, false, "{}", "status 429 instead of 200 {}"),
             (202, false, "", "status 202 instead of 200 "),
         ] {
@@ -144,6 +168,32 @@ mod tests {
                 let failed = Outcome::Failed(reason.to_owned());
                 assert_eq!(outcome(status, has_header, body, partial), failed);
             }
+        }
+    }
+
+    #[test]
+    fn only_a_result_or_an_error_of_python_or_node_shows_that_successes_have_a_body() {
+        let error = |more: &str| format!(r#"{{"errorType": "E", "errorMessage": "m"{more}}}"#);
+        for (status, body, shows) in [
+            (200, "null".to_owned(), true),
+            (
+                200,
+                error(r#", "stackTrace": ["  File \"a.py\", line 1"]"#),
+                true,
+            ),
+            (200, error(r#", "trace": ["Error: m"]"#), true),
+            (200, error(r#", "stackTrace": ["at Shop.Handle()"]"#), false),
+            (200, error(""), false),
+            (200, "Task timed out after 3.00 seconds".to_owned(), false),
+            (200, "\n".to_owned(), false),
+            (404, "[]".to_owned(), false),
+        ] {
+            let response = Response {
+                status,
+                has_error_header: false,
+                body,
+            };
+            assert_eq!(response.shows_results(), shows, "{response:?}");
         }
     }
 
