@@ -1,0 +1,71 @@
+"""Starts and ends the processes of the servers."""
+
+import contextlib
+import os
+import pathlib
+import platform
+import signal
+import socket
+import subprocess
+import sys
+import time
+
+import samcli
+
+DEADLINE_SECONDS = 120
+ARCHITECTURE = {"aarch64": "arm64"}.get(platform.machine(), "x86_64")
+EMULATOR = pathlib.Path(samcli.__file__).parent / f"local/rapid/aws-lambda-rie-{ARCHITECTURE}"
+
+
+def start(words, **options):
+    """Starts a command that ends by itself if the tests are killed."""
+    words = ["timeout", "--signal=KILL", "600", *map(str, words)]
+    return subprocess.Popen(words, stdin=subprocess.DEVNULL, **options)
+
+
+def kill(process):
+    """Kills a process and its descendants, some of which have process groups of their own."""
+    family = [process.pid] if process.poll() is None else []
+    for pid in family:
+        with contextlib.suppress(OSError):
+            os.kill(pid, signal.SIGSTOP)
+        for other in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if f"\nPPid:\t{pid}\n" in (other / "status").read_text():
+                    family.append(int(other.name))
+    for pid in family:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    process.wait()
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return listener.getsockname()[1]
+
+
+def is_listening(port):
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+def until(condition, describe):
+    """Waits for a condition, and returns its value."""
+    end = time.monotonic() + DEADLINE_SECONDS
+    while not (value := condition()):
+        assert time.monotonic() < end, describe()
+        time.sleep(0.05)
+    return value
+
+
+def emulator_command(port, handler):
+    """What AWS's image for Python runs."""
+    return [
+        EMULATOR,
+        f"--runtime-interface-emulator-address=127.0.0.1:{port}",
+        f"--runtime-api-address=127.0.0.1:{free_port()}",
+        sys.executable,
+        "-m",
+        "awslambdaric",
+        handler,
+    ]
