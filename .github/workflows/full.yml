@@ -27,6 +27,7 @@ jobs:
           - { name: bugs, suites: bugs }
           - { name: fuzz, suites: fuzz }
           - { name: clients, suites: boto3 node clients chaos combinations regional }
+          - { name: functions, suites: functions }
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
           - { name: guest, suites: guest, needs_root: true }
           - { name: browser, suites: browser engines }
