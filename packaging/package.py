@@ -381,15 +381,24 @@ def image(release: Release, simulator: Product | None = None) -> tuple[str, byte
         "layers": [blob(packed, f"{oci}.layer.v1.tar")],
     }
     listed = blob(json.dumps(manifest).encode(), f"{oci}.manifest.v1+json")
-    listed["annotations"] = {"org.opencontainers.image.ref.name": release.version}
+    tags = [release.version, "latest"]
     loaded = [
         {
             "Config": f"blobs/sha256/{sha256(config)}",
-            "RepoTags": [f"{name}:{release.version}", f"{name}:latest"],
+            "RepoTags": [f"{name}:{tag}" for tag in tags],
             "Layers": [f"blobs/sha256/{sha256(packed)}"],
         }
     ]
-    index = {"schemaVersion": 2, "manifests": [listed]}
+    # Docker's classic store reads the names from manifest.json. containerd's store and podman
+    # read them here, in the full form to which Docker expands a short name.
+    names = [
+        {
+            "io.containerd.image.name": f"docker.io/library/{name}:{tag}",
+            "org.opencontainers.image.ref.name": tag,
+        }
+        for tag in tags
+    ]
+    index = {"schemaVersion": 2, "manifests": [listed | {"annotations": it} for it in names]}
     files = {
         "oci-layout": File(b'{"imageLayoutVersion": "1.0.0"}'),
         "index.json": File(json.dumps(index).encode()),
