@@ -14,7 +14,7 @@ ENV ZONEMQ_CLUSTER=zonemq ZONEMQ_ID=1 ZONEMQ_BOOTSTRAP=true ZONEMQ_DATA=/data \
     ZONEMQ_MEMBERS=1=a@localhost:9324/localhost:9424 ZONEMQ_LISTEN=0.0.0.0:9324
 EXPOSE 9324
 VOLUME /data
-# Docker before version 25 has no --start-interval, so the interval itself is short.
-HEALTHCHECK --interval=1s --retries=15 --start-period=60s CMD ["/usr/bin/zonemq", "health"]
+# Each check starts a process, which costs far more than the idle server. --start-interval needs Docker 25.
+HEALTHCHECK --interval=10s --retries=3 --start-period=60s --start-interval=1s CMD ["/usr/bin/zonemq", "health"]
 ENTRYPOINT ["/usr/bin/zonemq"]
 CMD ["container"]

@@ -358,9 +358,10 @@ def image(release: Release, simulator: Product | None = None) -> tuple[str, byte
                 "Volumes": {"/data": {}},
                 "Healthcheck": {
                     "Test": ["CMD", "/usr/bin/zonemq", "health"],
-                    "Interval": second,
-                    "Retries": 15,
+                    "Interval": 10 * second,
+                    "Retries": 3,
                     "StartPeriod": 60 * second,
+                    "StartInterval": second,
                 },
             },
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{sha256(packed)}"]},

@@ -25,8 +25,8 @@ ENV AWS_ENDPOINT_URL=http://localhost:4566 AWS_EC2_METADATA_DISABLED=true
 # As in LocalStack, the user is root, who can read mounted files of any mode, and relative paths begin here.
 WORKDIR /opt/code/localstack
 EXPOSE 4566
-# Init scripts may take minutes. Docker before version 25 has no --start-interval, so the interval itself is short.
-HEALTHCHECK --interval=1s --retries=15 --start-period=10m \
+# Init scripts may take minutes. --start-interval needs Docker 25.
+HEALTHCHECK --interval=10s --retries=3 --start-period=10m --start-interval=1s \
     CMD . /usr/share/zonemq/settings.sh && curl --silent --fail "http://localhost:$zonemq_port/_localstack/init/ready"
 # tini collects the processes that init scripts leave in the background.
 ENTRYPOINT ["/usr/bin/tini", "-s", "--", "/usr/local/bin/docker-entrypoint.sh"]
