@@ -38,6 +38,9 @@ jobs:
           - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    env:
+      # Contributors have the latest version, so the weekly run tests with it.
+      RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && matrix.name != 'lint' && 'stable' || '1.95' }}
     steps:
       # Earlier releases are built from the history.
       - uses: actions/checkout@v7

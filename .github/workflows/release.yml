@@ -9,6 +9,9 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+env:
+  # A release is built with the version that the tests use. The weekly run shows whether the latest one works too.
+  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.95' }}
 
 jobs:
   version:
@@ -43,7 +46,7 @@ jobs:
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
-      - run: rustup toolchain install stable --profile minimal
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - if: runner.os == 'Linux'
         uses: mamba-org/setup-micromamba@v3
       - if: runner.os == 'Linux'
@@ -85,7 +88,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
-      - run: rustup toolchain install stable --profile minimal
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: mamba-org/setup-micromamba@v3
       - run: scripts/sandbox-page packages/sandbox.html
       - uses: actions/upload-artifact@v7

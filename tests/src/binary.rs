@@ -28,12 +28,16 @@ pub fn path() -> &'static Path {
     &PATH
 }
 
-/// Tests are in `<target>/<profile>/deps/`, and programs are one folder above.
+/// Cargo names the program to the tests of its package. For other executables, it is in the nearest folder above them
+/// that has one: how deep they lie depends on the version of cargo.
 fn in_target_folder() -> PathBuf {
+    if let Some(named) = std::env::var_os("CARGO_BIN_EXE_zonemq") {
+        return named.into();
+    }
     let this = std::env::current_exe().expect("the path of this executable");
-    let mut folders = this.ancestors().skip(1);
-    let folder = folders.find(|folder| !folder.ends_with("deps"));
-    folder.expect("a target folder").join("zonemq")
+    let mut programs = this.ancestors().map(|folder| folder.join("zonemq"));
+    let nearest = programs.find(|it| it.is_file());
+    nearest.unwrap_or_else(|| this.with_file_name("zonemq"))
 }
 
 /// `zonemq`, without the settings of whoever runs the tests.

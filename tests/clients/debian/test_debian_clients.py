@@ -25,6 +25,11 @@ def interpreter(name):
     return shutil.which(name) or str(unpacked(f"usr/bin/{name}[0-9]*")[0])
 
 
+def with_libraries(command):
+    libraries = ":".join(str(folder) for folder in unpacked("usr/lib/*-linux-gnu*"))
+    return ["env", f"LD_LIBRARY_PATH={libraries}", *command]
+
+
 def perl():
     folders = [*unpacked("usr/share/perl5"), *unpacked("usr/lib/*/perl5/5.*")]
     return ["perl", *(f"-I{folder}" for folder in folders), str(HERE / "talk.pl")]
@@ -45,9 +50,15 @@ def ruby():
 
 def php():
     names = ["ctype", "tokenizer", "dom", "simplexml", "xml"]
-    extensions = [library for name in names for library in unpacked(f"usr/lib/php/2*/{name}.so")]
-    loaded = [word for library in extensions for word in ("-d", f"extension={library}")]
-    path = ["-n", "-d", f"include_path={ROOT}/usr/share/php"]
+    # Packages that the machine already has are not unpacked.
+    settings = [interpreter("php"), "-n", "-r", "echo PHP_EXTENSION_DIR;"]
+    installed = pathlib.Path(subprocess.check_output(with_libraries(settings), text=True))
+    folders = [*unpacked(f"usr/lib/php/{installed.name}"), installed]
+    found = (
+        [it / f"{name}.so" for it in folders if (it / f"{name}.so").exists()] for name in names
+    )
+    loaded = [word for files in found if files for word in ("-d", f"extension={files[0]}")]
+    path = ["-n", "-d", f"include_path={ROOT}/usr/share/php:/usr/share/php"]
     return [interpreter("php"), *path, *loaded, str(HERE / "talk.php")]
 
 
@@ -66,8 +77,7 @@ def go():
 
 @pytest.mark.parametrize("client", [perl, ruby, php, go])
 def test_sdks_of_other_languages_receive_the_message_that_they_sent(client):
-    libraries = ":".join(str(folder) for folder in unpacked("usr/lib/*-linux-gnu*"))
-    command = ["env", f"LD_LIBRARY_PATH={libraries}", *client()]
+    command = with_libraries(client())
     done = subprocess.run(
         [os.environ["ZONEMQ_BIN"], "with", "--", *command],
         stdin=subprocess.DEVNULL,
