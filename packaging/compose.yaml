@@ -2,7 +2,7 @@
 # They are available at http://localhost:9324, 9325 and 9326. Clients need no access key, so do not publish these ports
 # on addresses that other machines can reach.
 # With `--profile regional` before `up`, http://localhost:9879 is one address that outlasts the loss of any of them.
-# Run commands for the operator in a container: docker compose exec zonemq-1 zonemq recover --endpoint http://127.0.0.1:9324
+# Run commands for the operator in a container: docker compose -f packaging/compose.yaml exec zonemq-1 zonemq status
 x-node: &node
   image: zonemq
   # With `on-failure`, the nodes would stay down after a restart of Docker or of the machine.
@@ -12,6 +12,8 @@ x-settings: &settings
   ZONEMQ_CLUSTER_KEY: none
   # Without this, each node would plan with all memory of the machine. It is enough for five million waiting messages.
   ZONEMQ_MEMORY_BUDGET: 2GiB
+  # Taken from the shell, if it is set there. Callers from these networks can use the console: see docs/containers.md.
+  ZONEMQ_ADMIN_FROM:
   ZONEMQ_MEMBERS: 1=a@zonemq-1:9324/zonemq-1:9424,2=b@zonemq-2:9324/zonemq-2:9424,3=c@zonemq-3:9324/zonemq-3:9424
 
 services:

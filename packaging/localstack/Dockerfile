@@ -8,7 +8,8 @@ FROM debian:trixie-slim
 # Init scripts may install more with pip.
 ENV PIP_BREAK_SYSTEM_PACKAGES=1
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends bash ca-certificates curl jq python-is-python3 python3-pip tini \
+    && apt-get install --yes --no-install-recommends \
+        bash ca-certificates curl jq python-is-python3 python3-pip python3-venv tini unzip wget zip \
     && rm -rf /var/lib/apt/lists/*
 # Old versions do not read AWS_ENDPOINT_URL, and would call AWS.
 COPY requirements.txt /usr/share/zonemq/requirements.txt

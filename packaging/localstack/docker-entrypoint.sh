@@ -29,9 +29,16 @@ case " $*" in
 esac
 
 [ -z "$zonemq_region" ] || export ZONEMQ_REGION="${ZONEMQ_REGION:-$zonemq_region}"
-# The default region of boto3. A user other than root may have no home to write to.
+if [ -z "$AWS_DEFAULT_REGION" ] && [ "${DEFAULT_REGION:-us-east-1}" != us-east-1 ]; then
+    echo "zonemq: the region is $DEFAULT_REGION, from DEFAULT_REGION. Current versions of LocalStack ignore this variable:" \
+        "remove it if your application looks for its queues in us-east-1" >&2
+fi
+# The default region of boto3. It goes into the file if possible, where `aws configure` in a script can change it.
 if [ ! -e "$zonemq_aws_config" ] && mkdir -p "${zonemq_aws_config%/*}" 2>/dev/null; then
-    printf '[default]\nregion = %s\n' "${zonemq_region:-us-east-1}" >"$zonemq_aws_config"
+    printf '[default]\nregion = %s\n' "${zonemq_region:-us-east-1}" 2>/dev/null >"$zonemq_aws_config"
+fi
+if [ ! -w "$zonemq_aws_config" ] && ! grep -qs '^ *region *=' "$zonemq_aws_config"; then
+    export AWS_DEFAULT_REGION="${zonemq_region:-us-east-1}"
 fi
 
 export EDGE_PORT="$zonemq_port" LOCALSTACK_HOSTNAME="${LOCALSTACK_HOSTNAME:-localhost}"

@@ -1,10 +1,12 @@
 """The image for LocalStack's compose files, built from its Dockerfile and started in a chroot."""
 
+import dataclasses
 import json
 import os
 import pathlib
 import signal
 import subprocess
+import sys
 import time
 
 import dockerfile
@@ -23,7 +25,8 @@ ip link set lo up
 ip address add 172.17.0.2/16 dev lo
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
-printf '127.0.0.1 localhost\n::1 localhost\n172.17.0.2 localstack\n' >"$root/etc/hosts"
+printf '%s\n' '127.0.0.1 localhost' '::1 localhost' \
+    '172.17.0.2 localstack' '172.18.0.3 app' >"$root/etc/hosts"
 : >"$root/etc/resolv.conf"
 for folder in tmp root etc/localstack docker-entrypoint-initaws.d; do
     mkdir -p "$root/$folder"
@@ -106,7 +109,7 @@ def start(image, tmp_path):
     """Starts a container with mounted files, and waits for a health check: by default, its own."""
     started = []
 
-    def start(files=None, command=(), check=image.health_check, **variables):
+    def start(files=None, command=(), check=image.health_check, image=image, **variables):
         container = Container(image, tmp_path, files or {}, command, variables)
         started.append(container)
         container.until(lambda: "started" in container.log())
@@ -143,7 +146,11 @@ def test_a_compose_file_of_localstack_gets_its_queues_and_passes_its_health_chec
     container(f"""curl -sf {server}/_localstack/init/ready | grep '"completed": true,'""")
     received = container(f"awslocal sqs receive-message --queue-url {server}/000000000000/orders")
     assert "shoes" in received and "arn:aws:sns:eu-west-1:000000000000:shop" in received
+    container(f"wget -qO- {server}/_ministack/ready {server}/_floci/health")
+    container("python -c 'import requests' && zip -q /tmp/a /etc/hosts && unzip -t /tmp/a")
+    assert "shoes" in container("zonemq health && zonemq peek orders --json")
     container.until(lambda: "\nReady.\n" in container.log())
+    assert "the region is eu-west-1, from DEFAULT_REGION" in container.log()
     assert "warning" not in container.log() and "failed" not in container.log()
 
     os.kill(container.pid(), signal.SIGTERM)
@@ -202,3 +209,56 @@ def test_port_and_options_can_be_changed_and_persistence_gets_a_warning(start):
     assert container.queues() == ["orders"]
     container("curl -sf localhost:4567/health")
     assert "PERSISTENCE is ignored" in container.log()
+
+
+def test_a_second_folder_of_scripts_and_a_region_of_another_emulator_get_one_warning_each(start):
+    files = {f"{READY}/1.sh": "true", "/docker-entrypoint-initaws.d/2.sh": "true"}
+    log = start(files, MINISTACK_REGION="eu-west-1", GATEWAY_PORT="4566").log()
+    assert log.count("warning") == 2, log
+    assert "initaws.d are not run" in log and "MINISTACK_REGION is ignored" in log
+
+
+def test_scripts_get_their_region_under_a_user_without_a_home(image, start):
+    user = ["setpriv", "--reuid=1000", "--regid=1000", "--clear-groups"]
+    as_user = dataclasses.replace(image, entrypoint=[*user, *image.entrypoint])
+    files = {f"{READY}/3.py": SCRIPTS[f"{READY}/3.py"]}
+    container = start(files, image=as_user, HOME="/", DEFAULT_REGION="eu-west-1")
+    assert container.queues() == ["by-boto3"]
+
+
+# The next container: a network namespace, with a link to that of the server.
+NEIGHBOUR = r"""
+ip link add eth0 type veth peer name eth1 netns "$1"
+ip address add 172.18.0.3/24 dev eth0
+ip link set eth0 up
+ip link set lo up
+nsenter --target="$1" --net sh -ec 'ip address add 172.18.0.2/24 dev eth1; ip link set eth1 up'
+exec "$2" "$3"
+"""
+SUBSCRIBE = """
+touch /tmp/runs; until [ -e /tmp/go ]; do sleep 0.1; done
+topic=$(awslocal sns create-topic --name shop --output text)
+awslocal sns subscribe --topic-arn "$topic" --protocol http \\
+    --notification-endpoint http://app:8080/script
+"""
+
+
+@pytest.mark.parametrize("allowed", ["", "10.0.0.0/8"])
+def test_a_topic_reaches_the_next_container_unless_other_networks_are_named(start, allowed):
+    variables = {"ZONEMQ_WEBHOOKS_TO": allowed} if allowed else {}
+    container = start({f"{READY}/1.sh": SUBSCRIBE}, check="test -e /tmp/runs", **variables)
+    hook = [sys.executable, pathlib.Path(__file__).with_name("hook.py")]
+    words = ["unshare", "--net", "bash", "-ec", NEIGHBOUR, "bash", str(container.pid()), *hook]
+    with subprocess.Popen(["timeout", "120", *words], stdout=subprocess.PIPE, text=True) as app:
+        try:
+            assert app.stdout.readline() == "listening\n"
+            container("touch /tmp/go")
+            if allowed:
+                container.until(lambda: "is not called: app is on another" in container.log())
+                assert "--webhooks-to" in container.log()
+            else:
+                assert app.stdout.readline() == "confirmed /script\n"
+                container("zonemq publish shop shoes")
+                assert app.stdout.readline() == "delivered /script shoes\n"
+        finally:
+            app.terminate()

@@ -193,6 +193,58 @@ def container(package, tmp_path):
     return start
 
 
+@pytest.mark.parametrize("name", ["zonemq", "zonemq-sim"])
+def test_an_image_has_its_names_in_the_files_of_both_image_stores(folder, name):
+    (file,) = folder.glob(f"{name}-[0-9]*.image.tar.gz")
+    (classic,) = json.loads(run("tar", "-xOf", file, "manifest.json"))
+    index = json.loads(run("tar", "-xOf", file, "index.json"))["manifests"]
+    names = [it["annotations"]["io.containerd.image.name"] for it in index]
+    assert names == [f"docker.io/library/{tag}" for tag in classic["RepoTags"]]
+    assert f"{name}:latest" in classic["RepoTags"]
+
+
+@needs_root
+@pytest.mark.parametrize(
+    ("command", "settings"),
+    [
+        (["container"], {"ZONEMQ_LISTEN": "0.0.0.0:4566"}),
+        (["test", "--port", "4566"], {}),
+        (["node"], {}),
+    ],
+)
+def test_commands_in_the_image_ask_the_server_of_their_container(container, command, settings):
+    inside = '"${@:1:4}"'
+    lines = f"""until {inside} health; do sleep 0.1; done
+        {inside} send orders shoes --create; {inside} peek orders; {inside} status
+    """
+    told = container(lines, command, **settings)
+    assert "1 message of orders" in told and "Available." in told, told
+
+
+@needs_root
+def test_the_image_starts_with_a_few_lines_and_warns_of_settings_of_other_emulators(container):
+    told = container(CREATE, GATEWAY_PORT="4566", files={"conf/goaws.yaml": ""})
+    assert told.count("warning") == 2 and "WARN" not in told and "rules" not in told, told
+    assert "GATEWAY_PORT" in told and "goaws.yaml" in told, told
+
+
+@needs_root
+def test_a_node_without_a_key_says_how_to_open_its_console(container):
+    told = container("ask /console\n", ["node"])
+    assert "ZONEMQ_ADMIN_FROM" in told and "`zonemq console`" not in told, told
+    assert "status: 200" in container(
+        "ask /console\n", ZONEMQ_ADMIN_FROM="10.0.0.0/8,172.16.0.0/12"
+    )
+
+
+@needs_root
+def test_the_image_names_its_user_if_the_data_folder_belongs_to_another(container, tmp_path):
+    os.chown(tmp_path / "root/data", 0, 0)
+    for command in ("container", "node"):
+        told = container(CREATE, [command])
+        assert "Permission denied" in told and "chown -R 65532" in told, told
+
+
 @needs_root
 def test_the_image_keeps_messages_and_is_a_test_server_until_a_node_has_used_its_volume(
     container,

@@ -127,12 +127,18 @@ impl Endpoints {
     }
 
     /// Applies what only servers for tests do: returns the other emulator if the headers show that the request is for it,
-    /// and turns a probe of `/` into one of `/health`.
+    /// and turns a probe of `/` into one of `/health`, and a health check of another emulator into that of LocalStack.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
         let emulator = Forwarding::of(&self.node)
             .filter(|it| forwarding::is_for_other_service(it.to, request));
-        if emulator.is_none() && self.node.config.setup.is_for_tests && is_probe_of_root(request) {
-            *request.uri_mut() = Uri::from_static("/health");
+        if emulator.is_none() && self.node.config.setup.is_for_tests {
+            if is_probe_of_root(request) {
+                *request.uri_mut() = Uri::from_static("/health");
+            } else if let Some(path) = setup::localstack::equivalent_of(request.uri().path())
+                && Forwarding::of_all_services(&self.node).is_none()
+            {
+                *request.uri_mut() = Uri::from_static(path);
+            }
         }
         emulator
     }

@@ -63,8 +63,10 @@ pub(crate) enum Mistake {
     Lookup(Named),
     /// A message of a topic is dropped, because a queue has rejected it.
     Dropped(Arc<TopicKey>, Arc<QueueKey>, Rejection),
-    /// A message of a topic is dropped, because an HTTP endpoint has not taken it.
-    Undelivered(Arc<TopicKey>, SubscriptionId),
+    /// A message of a topic is dropped, because it could not be delivered to an HTTP endpoint for this reason.
+    Undelivered(Arc<TopicKey>, SubscriptionId, String),
+    /// An HTTP endpoint of a topic is not called, for this reason.
+    NotCalled(Arc<TopicKey>, String),
     /// A message is dropped on its way back from this queue in another group.
     NotReturned(Arc<QueueKey>),
     /// Any other one, as a whole sentence.
@@ -208,7 +210,9 @@ impl Mistakes {
                 state.drops.admit(&mistake)
             }
             _ if !self.gives_hints => return,
-            Mistake::Missing(_) | Mistake::Other(_) => state.requests.admit(&mistake),
+            Mistake::Missing(_) | Mistake::NotCalled(..) | Mistake::Other(_) => {
+                state.requests.admit(&mistake)
+            }
             Mistake::Lookup(named) => {
                 let may_get_line =
                     state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;

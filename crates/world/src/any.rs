@@ -2,7 +2,7 @@
 //! again in each program. The price is a dynamic call for each use, and an allocation for each asynchronous one.
 
 use std::any::Any;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::path::Path;
 use std::pin::Pin;
@@ -181,6 +181,7 @@ erased! {
 
 erased! {
     AnyNetwork: Network as NetworkObject;
+    fn source_address(to: SocketAddr) -> Option<IpAddr>;
     async fn look_up(; address: &Address) -> io::Result<Vec<SocketAddr>>;
     trait {
         fn bind(&self, address: SocketAddr) -> Boxed<'_, io::Result<AnyListener>>;

@@ -17,7 +17,7 @@ pub mod real;
 
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
@@ -229,6 +229,10 @@ pub trait Network: Clone + Send + Sync + 'static {
             Host::Name(_) => Err(io::Error::other("this network has no names")),
         };
         std::future::ready(found)
+    }
+    /// The address of this machine from which a connection to this one would come, if it is known. Nothing is sent.
+    fn source_address(&self, _to: SocketAddr) -> Option<IpAddr> {
+        None
     }
     /// Opens a connection. The caller sets the deadline.
     fn connect(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send;

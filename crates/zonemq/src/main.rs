@@ -72,6 +72,7 @@ fn main() -> ExitCode {
 fn parse() -> Result<Command, ExitCode> {
     let words = testing::container::with_default_command(std::env::args_os().collect());
     let mut all = environment::below_typed(environment::lenient(help::command_line()), &words);
+    all = testing::own_server::as_default_endpoint(all, &words);
     let matches = all.try_get_matches_from_mut(words);
     let matches = matches.map_err(|error| reject(&help::with_safe_advice(error)))?;
     environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;
@@ -146,6 +147,9 @@ fn verdict(judged: Result<ExitCode, Failure>) -> ExitCode {
 
 fn fail(failure: &Failure) -> ExitCode {
     print_error!("{failure}");
+    if let Some(advice) = setup::image::advice_on_user(failure) {
+        print_error!("{advice}");
+    }
     failure.exit_code()
 }
 

@@ -223,11 +223,17 @@ async fn check_operator_or_local(
         Ok(()) => Ok(request),
         Err(not_local) => {
             let signed = check_signed(node, request).await;
+            // Without a cluster key, nothing can be signed.
+            let how_to_sign = if node.config.routers_need_key {
+                HOW_TO_SIGN
+            } else {
+                "This node has no cluster key."
+            };
             signed.map_err(|_| {
                 format!(
                     "this path is for the operator, and for callers on the node's own machine that connect to \
-                     127.0.0.1: {not_local}. {HOW_TO_SIGN} To allow a private network, start the node with \
-                     --admin-from."
+                     127.0.0.1: {not_local}. {how_to_sign} To allow a private network, start the node with \
+                     --admin-from or ZONEMQ_ADMIN_FROM and that network. This request has come from {ip}."
                 )
             })
         }

@@ -165,7 +165,7 @@ fn host_of(authority: &str) -> &str {
     }
 }
 
-fn is_this_machine(name: &str) -> bool {
+pub(crate) fn is_this_machine(name: &str) -> bool {
     let address = name.parse::<IpAddr>();
     address.is_ok_and(|address| address.is_loopback()) || is_below(name, "localhost")
 }

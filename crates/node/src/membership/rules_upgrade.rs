@@ -104,10 +104,13 @@ impl RulesUpgrade {
             return Some(Command::Member(Box::new(initial_members)));
         }
         let to = raised.filter(|_| leads)?;
-        tracing::info!(
-            rules = to.0,
-            "all nodes support the next rules: they are put in force"
-        );
+        // A new cluster passes through all versions at its start.
+        if !is_new || to == node.config.build.knows {
+            tracing::info!(
+                rules = to.0,
+                "all nodes support the next rules: they are put in force"
+            );
+        }
         Some(Command::RaiseRules { to })
     }
 

@@ -94,8 +94,12 @@ fn describe(mistake: &Mistake, operation: &str, has_near_match: bool) -> String 
                 topic.name, queue.name
             )
         }
-        Mistake::Undelivered(topic, id) => format!(
-            "a message of the topic {} is dropped: the HTTP endpoint of the subscription {id} has not taken it",
+        Mistake::Undelivered(topic, id, why) => format!(
+            "a message of the topic {} is dropped: it was not delivered to the HTTP endpoint of the subscription {id}: {why}",
+            topic.name
+        ),
+        Mistake::NotCalled(topic, why) => format!(
+            "an HTTP endpoint of the topic {} is not called: {why}",
             topic.name
         ),
         Mistake::NotReturned(queue) => format!(

@@ -61,6 +61,16 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
         .with_state(api.clone())
 }
 
+/// The path that tells the same as a health check of `MiniStack` or floci.
+pub(crate) fn equivalent_of(path: &str) -> Option<&'static str> {
+    match path {
+        "/_ministack/health" | "/_floci/health" => Some("/_localstack/health"),
+        "/_ministack/ready" => Some("/_localstack/init/ready"),
+        "/_floci/init" => Some("/_localstack/init"),
+        _ => None,
+    }
+}
+
 /// `GET /_localstack/health`. LocalStack calls a service available before its first request and running afterwards, and
 /// loops wait for either word.
 async fn services(State((status, api)): Contexts) -> Response {

@@ -1,6 +1,8 @@
 //! Resolves the URL of an HTTP endpoint, and checks whether this node may connect to it. Subscribers choose the URL, and
 //! could otherwise make the node send requests to any address that it reaches.
 
+use std::net::SocketAddr;
+
 use axum::http::header::{AUTHORIZATION, HOST, HeaderValue};
 use axum::http::{HeaderMap, Request, Uri};
 use base64::Engine as _;
@@ -10,7 +12,7 @@ use http_body_util::Full;
 use rustls::pki_types::ServerName;
 use zonemq_queue::topics::endpoint::Scheme;
 use zonemq_sns::{EndpointUrl, without_password};
-use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
+use zonemq_world::{Address, AnyStream, AnyWorld, Host, Network, World};
 
 use super::context::WebhookContext;
 use super::tls::Tls;
@@ -53,7 +55,7 @@ impl Server {
             host: host.clone(),
             why: error.to_string(),
         })?;
-        let is_allowed = |address: &std::net::SocketAddr| {
+        let is_allowed = |address: &SocketAddr| {
             let ip = address.ip();
             let mut networks = config.webhooks_to.iter();
             ip.to_canonical().is_loopback() || networks.any(|network| network.contains(ip))
@@ -85,12 +87,27 @@ impl Server {
     }
 
     #[cfg(test)]
-    pub(super) fn at(address: std::net::SocketAddr) -> Server {
+    pub(super) fn at(address: SocketAddr) -> Server {
         Server {
             address: address.into(),
             tls_name: None,
             uri: Uri::from_static("http://server.test/"),
         }
+    }
+
+    /// The address of this node as the server can reach it, if they are on different machines.
+    pub(super) fn address_of_node(&self, node: &WebhookContext) -> Option<SocketAddr> {
+        let (Host::Ip(ip), listens_at) = (&self.address.host, node.config.api) else {
+            return None;
+        };
+        let own = node
+            .world
+            .network()
+            .source_address(SocketAddr::new(*ip, self.address.port))?;
+        let is_served = listens_at.ip() == own
+            || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
+        (is_served && own != *ip && !own.is_loopback())
+            .then(|| SocketAddr::new(own, listens_at.port()))
     }
 
     /// Whether a connection to the other server can be reused for this one.

@@ -2,6 +2,7 @@
 //! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in
 //! transit is delivered again.
 
+mod links;
 mod undeliverable;
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use axum::http::{Request, StatusCode};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use zonemq_queue::command::{Command, Notified, Outcome};
@@ -30,7 +32,7 @@ use super::context::WebhookContext;
 use super::failures::{Failures, Moment};
 use super::given_up::GivenUp;
 use super::hosts::{Host, Permit};
-use super::server_address::Server;
+use super::server_address::{AddressError, Server};
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Mistake;
@@ -53,6 +55,10 @@ pub(super) struct Worker {
     topic: Arc<TopicKey>,
     subscription: SubscriptionId,
     links: Links,
+    /// Takes the place of `links` if the endpoint could not follow them.
+    reachable_links: OnceCell<Links>,
+    /// Why the last call has failed.
+    last_refusal: Mutex<String>,
     host: Arc<Host>,
     failures: Mutex<Failures>,
     given_up: Mutex<GivenUp>,
@@ -115,6 +121,8 @@ impl Worker {
             node,
             service,
             links,
+            reachable_links: OnceCell::new(),
+            last_refusal: Mutex::default(),
             host,
             failures: Mutex::default(),
             given_up: Mutex::default(),
@@ -178,9 +186,10 @@ impl Worker {
     async fn ask_to_confirm(&self, settings: &DeliverySettings) {
         let (id, now) = self.stamp();
         let (topic, token) = (&self.topic, settings.server.token);
-        let confirmation = Confirmation::of_subscription(topic, token, id, now, &self.links);
+        let confirmation =
+            |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
         let what = "was not asked to confirm its subscription";
-        self.notify(&settings.server, &settings.policy, &confirmation, what)
+        self.notify(&settings.server, &settings.policy, confirmation, what)
             .await;
     }
 
@@ -190,14 +199,15 @@ impl Worker {
             return;
         };
         let (id, now) = self.stamp();
-        let confirmation = Confirmation::of_end(&ended, server.token, id, now, &self.links);
+        let confirmation =
+            |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
         let own = server.delivery_policy.as_deref();
         let policy = self
             .service
             .group
             .read(|state| DeliveryPolicy::of(self.topic_policy(state), own));
         let what = "was not told that its subscription has ended";
-        self.notify(server, &policy, &confirmation, what).await;
+        self.notify(server, &policy, confirmation, what).await;
     }
 
     /// Id and time of a message that is not in the log.
@@ -212,11 +222,11 @@ impl Worker {
         &self,
         server: &HttpEndpoint,
         policy: &DeliveryPolicy,
-        confirmation: &Confirmation,
+        confirmation: impl Fn(&Links) -> Confirmation,
         what: &str,
     ) {
         for tries in 1.. {
-            let request = self.signed(confirmation).await;
+            let request = self.signed(&confirmation(self.links(server).await)).await;
             let Err(Refusal { why, .. }) = self.post(server, request).await else {
                 return;
             };
@@ -356,6 +366,7 @@ impl Worker {
             drop(permit);
             if let Some(Refusal { why, kind, .. }) = refusal {
                 self.log_failure(server, "did not take a message", &why);
+                self.last_refusal.lock().clone_from(&why);
                 self.service
                     .topic_counts
                     .note_failed_call(&self.topic, self.subscription, why);
@@ -394,7 +405,7 @@ impl Worker {
             id,
             form,
             content_type,
-            &self.links,
+            self.links(&settings.server).await,
             signature.as_ref(),
         )
     }
@@ -410,9 +421,10 @@ impl Worker {
             .count_for_endpoint(topic, id, result, now);
         if *result == CopyResult::Dropped {
             self.node.dropped_messages.inc();
+            let why = self.last_refusal.lock().clone();
             self.service
                 .mistakes
-                .note(Mistake::Undelivered(topic.clone(), id));
+                .note(Mistake::Undelivered(topic.clone(), id, why));
         }
     }
 
@@ -432,6 +444,10 @@ impl Worker {
             }
         };
         let found = Server::find(&self.node, &server.url).await;
+        if let Err(error @ AddressError::NotAllowed { .. }) = &found {
+            let mistake = Mistake::NotCalled(self.topic.clone(), error.to_string());
+            self.service.mistakes.note(mistake);
+        }
         let found = found.map_err(|error| refused(RefusalKind::ForNow)(error.to_string()))?;
         let WebhookContext { world, config, .. } = self.node.as_ref();
         let answered = self.host.post(world, &config.webhooks_ca, found, request);

@@ -1,7 +1,7 @@
 //! A network with rules for its links, which are applied by the node that connects.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use zonemq_faults::{FaultRules, Passage};
@@ -43,6 +43,10 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
 
     async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
         self.inner.look_up(address).await
+    }
+
+    fn source_address(&self, to: SocketAddr) -> Option<IpAddr> {
+        self.inner.source_address(to)
     }
 
     async fn connect(&self, address: &Address) -> io::Result<Self::Stream> {

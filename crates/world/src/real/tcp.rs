@@ -1,7 +1,7 @@
 //! The real network.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 
@@ -24,6 +24,18 @@ impl Network for Tcp {
             Host::Ip(ip) => vec![SocketAddr::new(*ip, address.port)],
             Host::Name(name) => lookup_host((name.as_str(), address.port)).await?.collect(),
         })
+    }
+
+    fn source_address(&self, to: SocketAddr) -> Option<IpAddr> {
+        let any: IpAddr = if to.is_ipv4() {
+            [0_u8; 4].into()
+        } else {
+            [0_u8; 16].into()
+        };
+        // Connecting a UDP socket only chooses the route.
+        let socket = UdpSocket::bind((any, 0)).ok()?;
+        socket.connect(to).ok()?;
+        Some(socket.local_addr().ok()?.ip())
     }
 
     async fn connect(&self, address: &Address) -> io::Result<TcpStream> {

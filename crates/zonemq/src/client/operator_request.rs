@@ -55,10 +55,16 @@ impl ClusterArgs {
 
     pub(crate) fn key(&self) -> Result<ClusterKey, Failure> {
         let file = match &self.key.cluster_key {
+            Some(file) if file.as_os_str() == "none" && !file.exists() => {
+                return Err(Failure::usage(
+                    "this command needs a cluster key, and this cluster has none. To open the console without a key, \
+                     start the nodes with ZONEMQ_ADMIN_FROM and the network of your browser",
+                ));
+            }
             Some(file) => file.clone(),
             None if self.at.endpoint.is_some() => {
-                let missing =
-                    "this command needs the cluster key: name its file with --cluster-key";
+                let missing = "this command needs the cluster key: name its file with --cluster-key. A node without a \
+                     key opens its console to the networks in ZONEMQ_ADMIN_FROM";
                 return Err(Failure::usage(missing));
             }
             None => {

@@ -19,14 +19,13 @@ use zonemq_world::real::RealWorld;
 use crate::files::durable_file;
 use crate::files::node_folder::holder;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode};
+use crate::options::topics::PRIVATE_NETWORKS;
 use crate::options::{Switch, Tls, word};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// The router gives running requests three seconds, and the calls of functions get five.
 const HOLDER_STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Containers see their clients at an address of such a network.
-pub(crate) const PRIVATE_NETWORKS: &str = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7";
 /// Polling interval for the end of a process.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -29,7 +29,7 @@ pub(crate) mod heading {
 const YES: [&str; 3] = ["true", "yes", "1"];
 const NO: [&str; 3] = ["false", "no", "0"];
 
-const DEFAULT_DATA: &str = ".zonemq";
+pub(crate) const DEFAULT_DATA: &str = ".zonemq";
 
 /// The data folder of a local cluster.
 #[derive(Args, Clone, Debug)]

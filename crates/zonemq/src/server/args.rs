@@ -185,6 +185,9 @@ pub(crate) struct NodeArgs {
     /// Stop when no process holds the lock of this file, so that nodes end with their `up`
     #[arg(long, hide = true, value_name = "FILE")]
     pub(crate) stop_with: Option<PathBuf>,
+    /// Whether the log leaves out what only operators of a cluster need.
+    #[arg(skip)]
+    pub(crate) is_quiet: bool,
     /// File with the setup of a local cluster
     #[arg(long, hide = true, value_name = "FILE", value_parser = read_setup)]
     pub(crate) setup: Option<Setup>,

@@ -11,7 +11,7 @@ use zonemq_node::HINT_TARGET;
 use super::args::LogFormat;
 use crate::options::Switch;
 
-pub(super) fn start(format: LogFormat, hints: Option<Switch>) {
+pub(super) fn start(format: LogFormat, hints: Option<Switch>, is_quiet: bool) {
     // The option holds whatever the level is: that variable may be meant for the application under test.
     let hints = hints.map(|it| match it {
         Switch::On => (HINT_TARGET, LevelFilter::WARN),
@@ -26,12 +26,12 @@ pub(super) fn start(format: LogFormat, hints: Option<Switch>) {
     };
     tracing_subscriber::registry()
         .with(lines)
-        .with(log_levels().with_targets(hints))
+        .with(log_levels(is_quiet).with_targets(hints))
         .init();
 }
 
 /// Log levels from the first of two variables that is set and valid.
-fn log_levels() -> Targets {
+fn log_levels(is_quiet: bool) -> Targets {
     ["ZONEMQ_LOG", "RUST_LOG"]
         .into_iter()
         .filter_map(|name| std::env::var(name).ok())
@@ -41,7 +41,12 @@ fn log_levels() -> Targets {
             // openraft warns about each unanswered heartbeat, and reports errors when its parts stop in order. This
             // node logs unreachable and failed nodes itself, once.
             Targets::new()
-                .with_default(LevelFilter::INFO)
+                .with_default(if is_quiet {
+                    LevelFilter::WARN
+                } else {
+                    LevelFilter::INFO
+                })
+                .with_target("zonemq::server", LevelFilter::INFO)
                 .with_target("openraft", LevelFilter::OFF)
                 .with_target("openraft::core::raft_core", LevelFilter::ERROR)
         })

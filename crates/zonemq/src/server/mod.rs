@@ -70,7 +70,7 @@ struct Keys {
 }
 
 pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
-    log::start(args.log_format, args.service.hints);
+    log::start(args.log_format, args.service.hints, args.is_quiet);
     let world = RealWorld::new();
     let held = match args.join {
         // Joining writes to the folder immediately, so it must be locked first.
@@ -181,6 +181,7 @@ fn authentication(args: &NodeArgs, api: SocketAddr, has_key: bool) -> Authentica
         },
     };
     if is_reached
+        && !args.is_quiet
         && matches!(
             mode,
             Authentication::Off | Authentication::AsBootstrapped { asks: false }
@@ -366,7 +367,7 @@ fn check_zones(args: &NodeArgs) -> Result<(), Failure> {
             )));
         }
         // A node that joins knows the members, but not which of them vote.
-        Some(risk) if args.join.is_none() => warn!("{risk}"),
+        Some(risk) if args.join.is_none() && !args.is_quiet => warn!("{risk}"),
         _ => {}
     }
     Ok(())

@@ -73,7 +73,7 @@ pub(crate) struct RouterArgs {
 }
 
 pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
-    log::start(args.log_format, None);
+    log::start(args.log_format, None, false);
     let keys = args.cluster_key.as_deref().map(key_file::read_available);
     let keys = keys.transpose()?.unwrap_or_default();
     if args.tls.is_some() && keys.is_empty() {

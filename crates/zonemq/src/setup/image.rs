@@ -15,6 +15,10 @@ pub(crate) const SETTINGS: [(&str, &str); 6] = [
     ("ZONEMQ_LISTEN", "0.0.0.0:9324"),
     ("ZONEMQ_MEMBERS", "1=a@localhost:9324/localhost:9424"),
 ];
+/// The user of the image `zonemq`.
+const USER: u32 = 65532;
+/// Only the image `zonemq-localstack` has this file. Its variables do not tell, since the entry point sets them.
+const FILE_OF_LOCALSTACK_IMAGE: &str = "/usr/share/zonemq/settings.sh";
 /// Where the image of `ElasticMQ` expects its configuration.
 const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
 /// Where the image of `LocalStack` expects init scripts, and where its older releases did.
@@ -25,20 +29,41 @@ const SCRIPT_FOLDERS: [&str; 2] = [
 
 /// The file and the scripts that are mounted where ElasticMQ and LocalStack look for them.
 pub(crate) fn mounted_files() -> SetupArgs {
-    let has_files = |folder: &PathBuf| folder.read_dir().is_ok_and(|mut it| it.next().is_some());
     SetupArgs {
         queues: Some(PathBuf::from(ELASTICMQ_FILE)).filter(|file| file.exists()),
         init_scripts: SCRIPT_FOLDERS
             .map(PathBuf::from)
             .into_iter()
-            .find(has_files),
+            .find(|it| has_files(it)),
     }
+}
+
+pub(super) fn has_files(folder: &Path) -> bool {
+    folder.read_dir().is_ok_and(|mut it| it.next().is_some())
 }
 
 /// Whether this process runs in the image `zonemq`.
 pub(crate) fn is_in_image() -> bool {
     let is_set = |(name, _): &(&str, &str)| std::env::var_os(name).is_some();
     SETTINGS.iter().all(is_set)
+}
+
+/// Whether this process runs in the image `zonemq` or `zonemq-localstack`.
+pub(crate) fn is_in_any_image() -> bool {
+    is_in_image() || replaces_localstack() || Path::new(FILE_OF_LOCALSTACK_IMAGE).exists()
+}
+
+/// What to do, if a command in the image `zonemq` has failed for lack of a permission.
+pub(crate) fn advice_on_user(failure: &Failure) -> Option<String> {
+    let is_denied = is_in_image() && failure.to_string().contains("Permission denied");
+    is_denied.then(|| {
+        let user = rustix::process::geteuid().as_raw();
+        if user == USER {
+            format!("this image runs as the user {USER}: give mounted files to that user with `chown -R {USER}`, or name their owner with --user")
+        } else {
+            format!("this container runs as the user {user}, but a new volume at /data belongs to the user {USER}: remove --user, or mount a folder of the user {user}")
+        }
+    })
 }
 
 /// Whether `packaging/localstack/docker-entrypoint.sh` has started this process.

@@ -9,6 +9,7 @@
 
 pub(crate) mod image;
 pub(crate) mod init_scripts;
+pub(crate) mod other_emulators;
 pub(crate) mod queue_file;
 
 use std::net::SocketAddr;

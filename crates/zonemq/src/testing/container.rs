@@ -20,14 +20,14 @@ use crate::files::durable_file;
 use crate::files::identity::identity_file;
 use crate::files::node_folder::{joined_file, store_folder, test_server_file};
 use crate::http::{self, Client};
-use crate::local::launch::PRIVATE_NETWORKS;
 use crate::operate::trigger::running::{Triggers, service};
 use crate::operate::up::READY_LINE;
 use crate::options::service::GivenNames;
+use crate::options::topics::PRIVATE_NETWORKS;
 use crate::options::{Switch, environment};
 use crate::server::{self, args::NodeArgs};
-use crate::setup::image;
 use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
+use crate::setup::{image, other_emulators};
 use crate::terminal::output::{print_error, print_line};
 
 const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
@@ -136,6 +136,10 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     let (mut args, given) = node_args(&options)?;
     args.service.aws_cooldowns.get_or_insert(Switch::Off);
     args.service.hints.get_or_insert(Switch::On);
+    args.is_quiet = true;
+    if is_open {
+        args.service.topics.default_to_private_networks();
+    }
     let file = test_server_file(&args.data);
     let stored = std::fs::read(&file).ok();
     let stored: Option<TestData> = stored.and_then(|text| serde_json::from_slice(&text).ok());
@@ -145,6 +149,7 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
         plan.check_region(&args.service.region, given);
     }
     image::warn_of_unread_file(mounted);
+    other_emulators::warn_of_ignored(address.port(), &args.service, None);
     image::warn_of_persistence(&format!(
         "this server always keeps its data in {}, so mount a volume there",
         args.data.display()
@@ -195,7 +200,7 @@ fn mark_as_test_data(file: &Path, args: &NodeArgs) -> anyhow::Result<()> {
     let written = world.disk().create_folder(&args.data);
     let written = written.and_then(|()| durable_file::replace(world.disk(), file, &text));
     written.with_context(|| {
-        format!("{shown} cannot be written: give it to the user of the container, or add the command `test`, which keeps nothing")
+        format!("{shown} cannot be written (the command `test` needs no data folder)")
     })
 }
 

@@ -14,7 +14,7 @@ use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 use crate::setup::SetupArgs;
-use crate::setup::image;
+use crate::setup::{image, other_emulators};
 
 const ABOUT_THE_SERVER: &str = "\
 It accepts any access key, and requests from other machines. Queues can be deleted and created again at once. Everything
@@ -54,7 +54,7 @@ pub(crate) struct TestArgs {
 
 /// Runs until it is stopped.
 pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
-    let service = ServiceArgs {
+    let mut service = ServiceArgs {
         auth: args.service.auth.or(Some(Auth::Off)),
         ..args.service
     };
@@ -64,6 +64,14 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     image::warn_of_persistence(
         "`zonemq test` keeps nothing. `zonemq up` does, and so does the image `zonemq` without a command",
     );
+    let setup = image::with_mounted_files(args.setup)?;
+    if image::is_in_any_image() {
+        other_emulators::warn_of_ignored(args.port, &service, setup.init_scripts.as_deref());
+        // Callers from these networks are operators of this server.
+        if !args.local {
+            service.topics.default_to_private_networks();
+        }
+    }
     up::run(UpArgs {
         // A temporary one is used instead.
         data: DataArgs {
@@ -78,7 +86,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         fresh: false,
         restore: up::RestoreArgs::default(),
         detach: false,
-        setup: image::with_mounted_files(args.setup)?,
+        setup,
         given: args.given,
         json: args.json,
         temporary: true,

@@ -1,0 +1,82 @@
+//! The address in the links that an endpoint gets. It is the one at which the subscriber has called the service. But an init
+//! script or a test calls `localhost`, which would lead an endpoint in the next container to itself.
+
+use axum::http::Uri;
+use zonemq_queue::topics::endpoint::HttpEndpoint;
+use zonemq_sqs::shared::Links;
+
+use super::Worker;
+use crate::http::origin_check::is_this_machine;
+use crate::webhooks::server_address::Server;
+
+impl Worker {
+    /// The links for this endpoint. Its name may not resolve before its container has started, so only a success is kept.
+    pub(super) async fn links(&self, endpoint: &HttpEndpoint) -> &Links {
+        if self.node.config.public_url.is_some()
+            || !leads_astray(&self.links.endpoint, &endpoint.url)
+        {
+            return &self.links;
+        }
+        let find = async || {
+            let server = Server::find(&self.node, &endpoint.url)
+                .await
+                .map_err(drop)?;
+            let mut links = self.links.clone();
+            if let Some(own) = server.address_of_node(&self.node) {
+                let (scheme, _) = self.links.endpoint.split_once("://").unwrap_or_default();
+                links.endpoint = format!("{scheme}://{own}");
+            }
+            Ok::<_, ()>(links)
+        };
+        let reachable = self.reachable_links.get_or_try_init(find).await;
+        reachable.unwrap_or(&self.links)
+    }
+}
+
+/// Whether links to this address may lead the endpoint to another machine than that of the subscriber.
+fn leads_astray(called_at: &str, endpoint: &str) -> bool {
+    let host = |url: &str| {
+        let uri = url.parse::<Uri>().ok();
+        uri.and_then(|it| Some(it.host()?.trim_matches(['[', ']']).to_ascii_lowercase()))
+            .unwrap_or_default()
+    };
+    let is_local = |host: &str| {
+        is_this_machine(host) || host.ends_with("localhost.localstack.cloud") || host == "0.0.0.0"
+    };
+    // With a name such as host.docker.internal, a container calls its host, where `localhost` has the published port.
+    let is_host_of_container =
+        |host: &str| host.starts_with("host.") && host.rsplit('.').next() == Some("internal");
+    let endpoint = host(endpoint);
+    is_local(&host(called_at)) && !is_local(&endpoint) && !is_host_of_container(&endpoint)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_to_localhost_are_replaced_only_for_endpoints_on_other_machines() {
+        for (called_at, endpoint, is_replaced) in [
+            ("http://localhost:4566", "http://app:8080/hook", true),
+            ("http://[::1]:4566", "http://user:secret@10.0.0.3/", true),
+            (
+                "http://localhost.localstack.cloud:4566",
+                "http://app/",
+                true,
+            ),
+            ("http://queues:4566", "http://app:8080/hook", false),
+            ("http://localhost:4566", "http://127.0.0.1:8080/", false),
+            (
+                "http://localhost:4566",
+                "http://host.docker.internal:8080/",
+                false,
+            ),
+        ] {
+            assert_eq!(
+                leads_astray(called_at, endpoint),
+                is_replaced,
+                "{called_at} {endpoint}"
+            );
+        }
+    }
+}
