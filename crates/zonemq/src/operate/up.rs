@@ -2,27 +2,27 @@
 
 mod functions;
 mod restore;
+mod supervision;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
-use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
-use tokio::task::JoinSet;
 use zonemq_faults::chaos::Behaviour;
 use zonemq_node::Setup;
 
 pub(crate) use self::restore::RestoreArgs;
+use self::supervision::{supervise, wait_until_ready};
 use crate::client::operator::local_client;
 use crate::client::{chaos, status};
 use crate::failure::Failure;
 use crate::files::lock;
 use crate::local::children::Children;
-use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode, ShapeArgs};
+use crate::local::cluster::{Audience, Cluster, DataFolder, ShapeArgs};
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
 use crate::local::{parent_process, ports, router, stopped_nodes};
@@ -33,7 +33,7 @@ use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs, Switch};
 use crate::setup::init_scripts::ScriptRunner;
-use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, until_available};
+use crate::setup::{SetupArgs, SetupPlan, WaitingNodes};
 use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
@@ -114,12 +114,8 @@ impl UpArgs {
     }
 }
 
-/// An empty cluster needs a fraction of a second, and one with a long log longer.
-const READY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Tools that were written for LocalStack wait for this line in the output of a server for tests.
 pub(crate) const READY_LINE: &str = "Ready.";
-/// Number of log lines to show if a node does not start.
-const LOG_LINES_SHOWN: usize = 8;
 
 pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
@@ -387,99 +383,6 @@ fn already_running(folder: &DataFolder) -> Failure {
         "the cluster in {} is already running: `zonemq status` shows it, `zonemq down` stops it",
         folder.path().display()
     ))
-}
-
-/// Waits until all nodes are available, and fails as soon as one of them ends. There is no time limit for nodes that
-/// catch up, receive missing data, or wait for nodes that have it.
-async fn wait_until_ready(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    children: &mut Children,
-) -> Result<(), Failure> {
-    let mut asking = JoinSet::new();
-    for node in &cluster.nodes {
-        asking.spawn(until_available(node.api));
-    }
-    let mut all_healthy = pin!(asking.join_all());
-    loop {
-        tokio::select! {
-            _ = &mut all_healthy => return Ok(()),
-            ended = children.next_ended() => {
-                if let Some((node, how)) = ended? {
-                    return Err(start_failure(folder, &node, how));
-                }
-            }
-            () = tokio::time::sleep(READY_TIMEOUT) => {}
-        }
-        let status = status::collect(folder, cluster).await?;
-        let unfinished = status.temporary_problems();
-        if unfinished.is_empty() {
-            return Err(anyhow!(
-                "the cluster did not respond within {} s; the logs are {}/n*/node.log",
-                READY_TIMEOUT.as_secs(),
-                folder.path().display()
-            )
-            .into());
-        }
-        for sentence in unfinished {
-            print_line!("{sentence}");
-        }
-    }
-}
-
-/// Explains why a node ended during its start, with its last log lines.
-fn start_failure(folder: &DataFolder, node: &LocalNode, how: ExitStatus) -> Failure {
-    let log_file = launch::log_file(folder, node);
-    let log = fs::read_to_string(&log_file).unwrap_or_default();
-    let lines: Vec<&str> = log.lines().collect();
-    let name = node.name();
-    if how.code() == Some(Failure::USAGE.into()) {
-        let last = lines.last().copied().unwrap_or_default();
-        let reason = last.trim_start_matches("zonemq: ");
-        return Failure::Usage(format!("{name} did not start: {reason}"));
-    }
-    let shown = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n  ");
-    let sentence = format!(
-        "{name} did not start ({how}); its log is {} and ends with\n  {shown}",
-        log_file.display()
-    );
-    if how.code() == Some(Failure::DISK.into()) {
-        Failure::Disk(sentence)
-    } else {
-        Failure::Runtime(anyhow!(sentence))
-    }
-}
-
-/// Reports nodes that end. Returns after the last one if the data folder was removed, because no node can be
-/// restarted then.
-async fn supervise(
-    folder: &DataFolder,
-    children: &mut Children,
-    announce: impl Fn(&str),
-) -> Result<(), Failure> {
-    loop {
-        let Some((node, how)) = children.next_ended().await? else {
-            if folder.load()?.is_none() {
-                return Err(Failure::Removed(format!(
-                    "{} was removed while the cluster was running: all nodes have stopped",
-                    folder.path().display()
-                )));
-            }
-            return std::future::pending().await;
-        };
-        let name = node.name();
-        let latest = folder.load()?;
-        let is_member = latest.is_none_or(|it| it.nodes.iter().any(|other| other.id == node.id));
-        if !is_member {
-            announce(&format!("{name} ended: it was removed from the cluster."));
-        } else if how.code() == Some(Failure::REMOVED.into()) {
-            announce(&format!("{name} ended: its folder was removed."));
-        } else {
-            announce(&format!(
-                "{name} ended ({how}): start it again with `zonemq fault restart {name}`."
-            ));
-        }
-    }
 }
 
 /// Stops all nodes, including those that `zonemq fault restart` started.
