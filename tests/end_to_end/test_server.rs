@@ -92,3 +92,20 @@ async fn a_queue_of_another_region_is_found_by_its_name() {
     );
     assert!(peek(&["--region", "eu-west-2"]).status.success());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chain_of_dead_letter_queues_from_a_template_keeps_its_settings() {
+    let (_server, api) = start();
+    let create = async |name: &str, next: &str| {
+        let target = format!("arn:aws:sqs:us-east-1:000000000000:{next}");
+        let policy = json!({"deadLetterTargetArn": target, "maxReceiveCount": 2}).to_string();
+        let attributes =
+            json!({"QueueName": name, "VisibilityTimeout": "120", "RedrivePolicy": policy});
+        let input = json!({"QueueName": name, "Attributes": attributes});
+        api.call("CreateQueue", &input).await.value()
+    };
+    let (_, _, last) = tokio::join!(create("a", "b"), create("b", "c"), create("c", "d"));
+    let input = json!({"QueueUrl": last["QueueUrl"], "AttributeNames": ["All"]});
+    let found = api.call("GetQueueAttributes", &input).await.value();
+    assert_eq!(found["Attributes"]["VisibilityTimeout"], "120");
+}

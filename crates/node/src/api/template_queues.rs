@@ -26,7 +26,10 @@ pub(super) async fn create_with_dead_letter_queue(
     for _ in 0..ATTEMPTS {
         sleep(PAUSE).await;
         let reply = node.router.execute_borrowed(command, by).await?;
-        if !matches!(reply, Err(CommandError::DeadLetterQueueDoesNotExist)) {
+        if !matches!(
+            reply,
+            Err(CommandError::DeadLetterQueueDoesNotExist | CommandError::QueueNameExists { .. })
+        ) {
             return Ok(reply);
         }
     }
@@ -49,5 +52,19 @@ pub(super) async fn create_with_dead_letter_queue(
         // If this is refused, the last attempt reports that the queue is missing.
         drop(node.router.execute_borrowed(&create, by).await?);
     }
+    let reply = node.router.execute_borrowed(command, by).await?;
+    let (
+        Err(CommandError::QueueNameExists { .. }),
+        Command::CreateQueue {
+            queue, attributes, ..
+        },
+    ) = (&reply, command)
+    else {
+        return Ok(reply);
+    };
+    // In a chain of dead-letter queues, the request for the previous one has created this queue with default settings.
+    let (queue, changes) = (queue.clone(), attributes.clone());
+    let set = Command::SetQueueAttributes { queue, changes };
+    drop(node.router.execute_borrowed(&set, by).await?);
     node.router.execute_borrowed(command, by).await
 }
