@@ -25,3 +25,4 @@ pub use self::mapping::{Batching, Mapping, SettingError, Source, TOPIC_TIMEOUT};
 pub use self::notice::Notice;
 pub use self::poller::{StartError, Trigger};
 pub use self::queue::{Service, SqsError, USER_AGENT};
+pub use self::server::busy_emulators;

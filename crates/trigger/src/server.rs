@@ -9,13 +9,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use tokio::sync::OwnedMutexGuard;
 
-/// The servers that are in use. They belong to the process, because an open call can outlast its trigger, as between the runs
-/// of `zonemq with --chaos`.
-static SERVERS: Mutex<BTreeMap<String, Weak<Server>>> = Mutex::new(BTreeMap::new());
+/// The servers of all functions. They belong to the process, because an open call and what is known of a server outlast
+/// a trigger, as between the runs of `zonemq with --chaos`.
+static SERVERS: Mutex<BTreeMap<String, Arc<Server>>> = Mutex::new(BTreeMap::new());
 
 #[derive(Debug, Default)]
 pub(crate) struct Server {
@@ -35,14 +35,18 @@ pub(crate) struct Turn {
     _guard: OwnedMutexGuard<()>,
 }
 
+/// The emulators that still work on a call of this process, each as its URL without the scheme.
+pub fn busy_emulators() -> Vec<String> {
+    let servers = SERVERS.lock().unwrap_or_else(PoisonError::into_inner);
+    let busy = servers.iter().filter(|(_, it)| it.turn.try_lock().is_err());
+    busy.map(|(url, _)| url.clone()).collect()
+}
+
 impl Server {
     /// The server with this normalized URL.
     pub(crate) fn at(url: String) -> Arc<Server> {
         let mut servers = SERVERS.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = servers.entry(url).or_default();
-        let server = known.upgrade().unwrap_or_default();
-        *known = Arc::downgrade(&server);
-        server
+        servers.entry(url).or_default().clone()
     }
 
     /// Waits for the turn. Callers get it in the order in which they asked.

@@ -113,11 +113,17 @@ impl Running {
     pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Option<Totals> {
         self.stop.send_replace(true);
         let each = tokio::select! {
-            each = self.tasks.join_all() => each,
-            () = limit => return None,
+            each = self.tasks.join_all() => Some(each),
+            () = limit => None,
         };
+        for url in zonemq_trigger::busy_emulators() {
+            print_error!(
+                "warning: the emulator at {url} still works on a call, and exits if another process calls it meanwhile: \
+                 restart it, or wait for the function"
+            );
+        }
         let mut totals = Totals::default();
-        for one in each {
+        for one in each? {
             totals += one;
         }
         Some(totals)
