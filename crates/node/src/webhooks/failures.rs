@@ -33,22 +33,20 @@ impl Failures {
 
     /// Counts a failed call, with the pause before it.
     ///
-    /// Time by which a test advances the clock counts in full only while a call hangs. Otherwise it counts as a pause, and
-    /// not at all if it is longer than one: the test jumps to the next retry, and the endpoint is not called meanwhile.
+    /// Time by which a test advances the clock counts only while a call hangs. Otherwise the test jumps to the next retry,
+    /// and the endpoint is not called meanwhile.
     pub(super) fn failed(&mut self, began: Moment, now: Moment, has_response: bool) {
         let last = self.last_call.replace(now);
         // A concurrent call may have succeeded after this one began.
         let since = last.filter(|it| self.failing_millis.is_some() || it.stamp > began.stamp);
         let since = since.unwrap_or(began);
-        let advanced = now.advanced_millis.saturating_sub(since.advanced_millis);
-        let advanced_in_call = now.advanced_millis.saturating_sub(began.advanced_millis);
+        let uncounted_from = began.advanced_millis.max(since.advanced_millis);
         let hanging = if has_response {
             0
         } else {
-            advanced_in_call.min(advanced)
+            now.advanced_millis.saturating_sub(uncounted_from)
         };
-        let advanced_pause = Some(advanced - hanging).filter(|it| *it <= LONGEST_GAP_MILLIS);
-        let gap = now.stamp.millis_since(since.stamp) + advanced_pause.unwrap_or(0);
+        let gap = now.stamp.millis_since(since.stamp);
         *self.failing_millis.get_or_insert(0) += gap.min(LONGEST_GAP_MILLIS) + hanging;
     }
 
@@ -116,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn jumps_of_the_clock_between_calls_cost_no_retries_and_short_steps_count_as_pauses() {
+    fn jumps_of_the_clock_between_calls_cost_no_retries() {
         let is_dead_after = |calls: u64, step_millis: u64| {
             let mut failures = Failures::default();
             for advanced_millis in (0..calls).map(|call| call * step_millis) {
@@ -129,6 +127,6 @@ mod tests {
             failures.overdue_until().is_some()
         };
         assert!(!is_dead_after(100, HOUR_MILLIS));
-        assert!(!is_dead_after(60, 60_000) && is_dead_after(61, 60_000));
+        assert!(!is_dead_after(100, 60_000));
     }
 }
