@@ -143,6 +143,22 @@ impl MessageLog {
         self.dead(message, due.map_or(at, |due| due.min(at)));
     }
 
+    /// A move task has returned a dead letter as a new message, which continues its job. Returns `false` if the `original`
+    /// cannot be that dead letter, because it was deleted.
+    pub fn redriven(&mut self, message: impl Hash, original: impl Hash, at: u64) -> bool {
+        let Message {
+            sent, done: None, ..
+        } = *self.message(&original)
+        else {
+            return false;
+        };
+        self.found_dead(original, at);
+        let message = self.message(message);
+        message.sent = sent;
+        message.is_there_at(at);
+        true
+    }
+
     /// The queue still has a message at the end, which it has stored at this time.
     pub fn found_queued(&mut self, message: impl Hash, stored: u64) {
         self.sent(&message, &message, stored);

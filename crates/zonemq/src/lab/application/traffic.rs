@@ -1,6 +1,6 @@
 //! The figures of an application, from its requests and their responses. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ::http::Request;
@@ -68,6 +68,8 @@ enum Step {
     Configured {
         timeout: u64,
     },
+    /// A move task has begun.
+    Redriven,
     Deleted {
         handle: u64,
         deletion: Deletion,
@@ -278,6 +280,8 @@ impl Requests {
         let mut logs = BTreeMap::<u64, MessageLog>::new();
         let (mut homes, mut copies) = (BTreeMap::new(), BTreeMap::<_, usize>::new());
         let unclear = self.queues_with_unclear_copies(live);
+        // A redriven message has a new id, so it is matched by its body to an earlier one of its queue.
+        let (mut redriven_at, mut originals) = (None, BTreeMap::<_, VecDeque<u64>>::new());
         // A message can be delivered before its send has returned.
         for &(at, queue, step) in self.steps.iter().filter(|it| !is_for_dead_letters(it.1)) {
             if let Step::Stored { id, sent } = step {
@@ -297,8 +301,14 @@ impl Requests {
                     }
                 }
                 Step::Delivered { id, handle, body } => {
-                    homes.insert(id, queue);
+                    let is_first = homes.insert(id, queue).is_none();
                     let log = logs.entry(queue).or_default();
+                    let originals = originals.entry((queue, body)).or_default();
+                    while let Some(at) = redriven_at.filter(|_| !log.knows(id))
+                        && let Some(original) = originals.pop_front()
+                        && !log.redriven(id, original, at)
+                    {}
+                    originals.extend(is_first.then_some(id));
                     if !log.knows(id) {
                         // Equal bodies are taken to arrive in the order of their calls.
                         let (calls, earlier) = (
@@ -330,6 +340,7 @@ impl Requests {
                     logs.entry(queue)
                         .and_modify(|log| log.deleted(handle, deletion, at));
                 }
+                Step::Redriven => redriven_at = Some(at),
                 Step::Stored { .. } => {}
             }
         }
@@ -386,6 +397,7 @@ fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &
                 .map(|(handle, timeout)| Step::Hidden { handle, timeout })
                 .collect()
         }
+        "StartMessageMoveTask" if end == CallEnd::Ok => vec![Step::Redriven],
         "CreateQueue" | "SetQueueAttributes" if end == CallEnd::Ok => {
             let timeout = fields::attribute(request, "VisibilityTimeout").and_then(from_seconds);
             Vec::from_iter(timeout.map(|timeout| Step::Configured { timeout }))

@@ -224,3 +224,30 @@ fn jobs_and_dead_letters_are_measured_even_if_their_queues_are_deleted_at_the_en
     assert_eq!(figures["dead_letters"], 1);
     assert_eq!(figures["oldest_age_millis"], 2_000.0);
 }
+
+#[test]
+fn a_job_that_a_move_task_returns_is_measured_from_its_first_send() {
+    let (mut requests, jobs) = (Requests::default(), json!({"QueueUrl": "jobs"}));
+    let brief = json!({"QueueUrl": "jobs", "VisibilityTimeout": 1});
+    send_and_receive(&mut requests, 0, &brief);
+    note_json(
+        &mut requests,
+        5_000,
+        "StartMessageMoveTask",
+        &json!({}),
+        &json!({}),
+    );
+    note_json(
+        &mut requests,
+        6_000,
+        "ReceiveMessage",
+        &jobs,
+        &received("new"),
+    );
+    let delete = json!({"QueueUrl": "jobs", "ReceiptHandle": "new"});
+    note_json(&mut requests, 7_000, "DeleteMessage", &delete, &json!({}));
+
+    let figures = figures(&requests);
+    assert_eq!(figures["done_p50_millis"], 7_000.0);
+    assert_eq!(figures["backlog_peak"], 1);
+}
