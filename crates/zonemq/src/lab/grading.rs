@@ -58,7 +58,12 @@ pub(super) async fn run(
     // A mistake of the teacher must not look like one of each student.
     grade(&Script::empty()?, exercise).await?;
     let (mut rows, progress) = (Vec::new(), ProgressBar::new(answers.len() as u64));
-    for Answer { name, scripts } in answers {
+    for Answer { name, mut scripts } in answers {
+        // The link that the teacher has handed out may stand beside the answer.
+        let is_blank = |it: &String| Script::read(it).is_ok_and(|it| it.lesson.steps.is_empty());
+        if scripts.len() > 1 && !scripts.iter().all(is_blank) {
+            scripts.retain(|it| !is_blank(it));
+        }
         let scripts = to_grade(&scripts, exercise.in_links.as_ref());
         rows.push(match best_grade(scripts, exercise).await {
             Ok((Grade { is_right, reason }, steps)) => {

@@ -131,16 +131,23 @@ fn rows(text: &str, delimiter: u8, mut line: usize, has_quotes: bool) -> Vec<Row
     found
 }
 
-/// The number of rows up to the header. Of the rows above the first link, the header is the first with the most cells,
+/// The number of rows up to the header. Of the rows above the first link, the header is the first with the most titles,
 /// unless one of those has a cell "Link" or "URL". The rows below the header are students who have no link.
 fn headings(rows: &[Row<'_>]) -> usize {
     let column = rows.iter().find_map(Row::link_column);
+    // A column of numbers may have no title, and a student's text may contain the delimiter.
+    let first = rows.iter().find(|row| row.link_column().is_some());
+    let width = first.map_or(usize::MAX, |row| row.cells.len());
     let above = rows.iter().take_while(|row| !row.has_address());
     let rank = |row: &Row<'_>| {
         let texts = || row.cells.iter().map(|cell| cell.text.to_lowercase());
         let title = column.and_then(|column| texts().nth(column));
         (
-            texts().filter(|it| !it.is_empty()).count(),
+            texts()
+                .take(width)
+                .skip(1)
+                .filter(|it| !it.is_empty())
+                .count(),
             texts().any(|it| it == "link" || it == "url"),
             // Not the date of the export.
             title.is_some_and(|it| it.contains(char::is_alphabetic)),

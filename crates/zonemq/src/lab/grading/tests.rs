@@ -133,6 +133,12 @@ fn student_without_a_valid_link_is_no_header() {
         listed("Name,Answer\ngroup 1,no link\ngroup 2,@A"),
         ["group 1, no link: ", "group 2: @A"]
     );
+    for above in [
+        ",Your answer\ngroup 1,sorry ill",
+        "Name,Answer\ngroup 1,sorry,ill",
+    ] {
+        assert_eq!(listed(&format!("{above}\ngroup 2,@A")).len(), 2, "{above}");
+    }
     assert_eq!(listed("Course,Queues\nName,Link\none,@A"), ["one: @A"]);
 }
 
