@@ -47,7 +47,7 @@ pub(crate) struct Reservation {
 }
 
 impl BodyMemory {
-    /// Medium bodies get half as much again.
+    /// Medium bodies get half as much again, and responses that grow twice as much.
     pub(crate) fn new(limit_bytes: u64) -> BodyMemory {
         let pool = |limit_bytes| Pool {
             limit_bytes,
@@ -55,7 +55,7 @@ impl BodyMemory {
             turn: Mutex::default(),
         };
         BodyMemory(Arc::new(
-            [limit_bytes / 2, limit_bytes, limit_bytes].map(pool),
+            [limit_bytes / 2, limit_bytes, limit_bytes * 2].map(pool),
         ))
     }
 
@@ -70,8 +70,14 @@ impl BodyMemory {
 
     /// Waits until a response may grow to so many bytes. The caller already counts its messages, so this is a pool of its
     /// own: callers would otherwise wait for each other's memory for ever.
+    ///
+    /// A response of up to a sixteenth of that pool never waits.
     pub(crate) async fn reserve_escaped(&self, bytes: u64) -> Reservation {
-        self.0[ESCAPED].reserve(bytes).await
+        let pool = &self.0[ESCAPED];
+        if bytes <= pool.limit_bytes / 16 {
+            return pool.take(bytes);
+        }
+        pool.reserve(bytes).await
     }
 
     /// Whether bodies of this size are so far above the limit that no further one may be kept.
@@ -209,6 +215,8 @@ mod tests {
         let escape = || memory.reserve_escaped(15 << 20).now_or_never();
         let response = escape().unwrap().keep_with(Bytes::from("escaped"));
         assert!(escape().is_none());
+        let _other = memory.reserve_escaped(4 << 20).now_or_never().unwrap();
+        assert!(memory.reserve_escaped(1 << 20).now_or_never().is_some());
         drop(response);
         assert!(escape().is_some());
     }

@@ -295,8 +295,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         stream::iter(entries.into_iter().map(Ok).chain(error))
     }
 
-    /// openraft only looks for log ids and memberships here, in 64 entries at once. Their commands could take more memory
-    /// than a small node has, so each is replaced by a [marker](replay).
+    /// openraft looks for log ids and memberships here, in 64 entries at once. Their commands could take more memory than
+    /// a small node has, so each is replaced by a [marker](replay), which the state machine would read from the log.
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
