@@ -24,7 +24,7 @@ prerequisites_of() {
     fuzz) echo c++ ;;
     upgrade) echo history python ;;
     workflows) echo micromamba ;;
-    terraform | macos) echo python micromamba ;;
+    terraform | services | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;
     alerts) echo debian ;;
     guest) echo python git debian x86 debootstrap-root ;;

@@ -9,11 +9,16 @@ FROM debian:trixie-slim
 ENV PIP_BREAK_SYSTEM_PACKAGES=1
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends \
-        bash ca-certificates curl jq python-is-python3 python3-pip python3-venv tini unzip wget zip \
+        bash ca-certificates curl jq python-is-python3 python3-pip tini unzip wget zip \
     && rm -rf /var/lib/apt/lists/*
 # Old versions do not read AWS_ENDPOINT_URL, and would call AWS.
 COPY requirements.txt /usr/share/zonemq/requirements.txt
 RUN pip install --no-cache-dir --only-binary :all: -r /usr/share/zonemq/requirements.txt
+# MiniStack pins another botocore, so it has its own environment. Without the module `docker`, it starts no containers.
+COPY ministack.txt /usr/share/zonemq/ministack.txt
+RUN python -m venv --without-pip /opt/ministack \
+    && pip --python /opt/ministack/bin/python install --no-cache-dir --only-binary :all: -r /usr/share/zonemq/ministack.txt \
+    && ln -sf /opt/ministack/bin/ministack /usr/local/bin/ministack
 
 COPY settings.sh /usr/share/zonemq/settings.sh
 COPY boto.cfg /etc/boto.cfg

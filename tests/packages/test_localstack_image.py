@@ -187,7 +187,7 @@ def test_the_cli_calls_the_container_for_each_service_unless_it_is_given_an_endp
     container = start({"/root/.aws/config": config}, AWS_ENDPOINT_URL="")
     for call in ("aws s3 ls", "awslocal dynamodb list-tables"):
         refused = container.attempt(call)
-        assert refused.returncode != 0 and "zonemq" in refused.stderr, refused
+        assert refused.returncode != 0 and "SERVICES" in refused.stderr, refused
     assert "//localhost:4566/" in container("aws sqs create-queue --queue-name orders")
     assert "//localstack:4566/" in container(
         "aws sqs list-queues --endpoint-url http://localstack:4566"
@@ -262,3 +262,35 @@ def test_a_topic_reaches_the_next_container_unless_other_networks_are_named(star
                 assert app.stdout.readline() == "delivered /script shoes\n"
         finally:
             app.terminate()
+
+
+APPLICATION = """#!/bin/bash
+set -e
+echo run >>/tmp/runs
+awslocal sqs create-queue --queue-name uploads
+awslocal s3 mb s3://photos
+awslocal s3api put-bucket-notification-configuration --bucket photos --notification-configuration \\
+    '{"QueueConfigurations": [{"Events": ["s3:ObjectCreated:*"],
+    "QueueArn": "arn:aws:sqs:us-east-1:000000000000:uploads"}]}'
+awslocal dynamodb create-table --table-name usage --billing-mode PAY_PER_REQUEST \\
+    --key-schema AttributeName=id,KeyType=HASH \\
+    --attribute-definitions AttributeName=id,AttributeType=S
+awslocal sqs create-queue --queue-name last
+"""
+
+
+def test_the_variable_services_adds_those_of_ministack_that_run_no_code(start):
+    container = start({f"{READY}/1.sh": APPLICATION}, SERVICES="s3,sqs,dynamodb,lambda")
+    assert container.queues() == ["last", "uploads"] and container("cat /tmp/runs") == "run\n"
+    container("""curl -sf localhost:4566/_localstack/health | grep '"s3": "running"'""")
+    container("aws --endpoint-url http://localstack:4566 s3 cp /etc/hosts s3://photos/shoes.jpg")
+    container.until(lambda: "shoes.jpg" in container("zonemq peek uploads --json"))
+    for call in ("lambda list-functions", "kinesis list-streams"):
+        assert container.attempt(f"awslocal {call}").returncode != 0
+    assert container.log().count("warning") == 1
+    assert "lambda of SERVICES" in container.log()
+
+
+def test_services_that_run_code_are_offered_on_request(start):
+    container = start(command=["--other-services-from-anywhere"], SERVICES="sqs,lambda")
+    container("awslocal lambda list-functions")

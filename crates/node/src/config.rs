@@ -320,6 +320,10 @@ pub struct OtherServices {
     pub address: zonemq_world::Address,
     /// Whether callers on other machines reach it too.
     pub from_anywhere: bool,
+    /// Without that, the networks whose callers reach it besides this machine.
+    pub from_networks: Vec<Subnet>,
+    /// Whether it is the bridge to `MiniStack`, which carries events and stacks to this cluster.
+    pub is_bridge: bool,
     /// Whether it gets only the calls of STS that zonemq does not answer.
     pub is_only_for_sts: bool,
     /// Gets a sentence for the user about each call that expects it to reach a queue or topic.

@@ -26,6 +26,8 @@ use crate::http::url_query::text_in;
 use crate::mistakes::Mistake;
 
 const RESET: &str = "/admin/reset";
+/// The bridge to `MiniStack` drops the events that are under way.
+const RESET_OF_BRIDGE: &str = "/_zonemq/reset";
 const SCRIPTS_DO_NOT_RUN: &str = "a reset has deleted the queues and topics of the init scripts, and does not run these again, \
                                   whatever /_localstack/init says: ?recreate creates only those of --queues";
 
@@ -59,6 +61,10 @@ async fn reset(
     let resetting = async {
         node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
+        // While no queue exists, so that no earlier event reaches a new one.
+        if let Some(bridge) = Forwarding::of_bridge(&node) {
+            bridge.ask(Method::POST, RESET_OF_BRIDGE).await?;
+        }
         if let Some(chaos) = node.config.chaos() {
             chaos.reset();
         }

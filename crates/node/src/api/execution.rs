@@ -7,7 +7,7 @@ use std::task::Poll;
 use axum::http::Response;
 use bytes::Bytes;
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
-use zonemq_queue::command::{Command, CommandError, Outcome};
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::topics::command::TopicError;
 use zonemq_sqs::QueueNames;
@@ -17,6 +17,7 @@ use super::context::ApiContext;
 use super::service_call::{self, Call};
 use super::template_queues::create_with_dead_letter_queue;
 use crate::body_memory::large_size;
+use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
 
 /// A call that had no effect, and whose queue may not exist.
@@ -42,7 +43,19 @@ impl Missed {
 }
 
 /// Executes a call, and encodes its reply, unless its queue may be missing.
-pub(crate) async fn answer(
+pub(crate) fn answer(
+    node: &ApiContext,
+    caller: IpAddr,
+    call: Call,
+    by: Option<Box<Requester>>,
+    request_id: &str,
+) -> impl Future<Output = Result<Response<Bytes>, Box<Missed>>> {
+    answer_under(node.config.chaos(), node, caller, call, by, request_id)
+}
+
+/// The same with or without chaos.
+pub(super) async fn answer_under(
+    chaos: Option<&Chaos>,
     node: &ApiContext,
     caller: IpAddr,
     mut call: Call,
@@ -83,7 +96,7 @@ pub(crate) async fn answer(
         by.address = Some(caller);
     }
     let by = requester.as_deref();
-    let mut reply = match node.config.chaos() {
+    let mut reply = match chaos {
         None if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
             Box::pin(router.describe_settings(&command, by)).await
         }
@@ -128,42 +141,51 @@ pub(crate) async fn answer(
             let rejection = node.disk_monitor.latest_rejection_message().await;
             call.unavailable(&rejection, request_id)
         }
-        Ok(reply) => {
-            let counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
-            let escaped = match (&counted, &reply, &call) {
-                (Some(_), Ok(outcome), Call::Queues(call)) => call.escaped_bytes(outcome),
-                _ => None,
-            };
-            let escaped = match escaped {
-                Some(bytes) => Some(Box::pin(router.responses.reserve_escaped(bytes)).await),
-                None => None,
-            };
-            if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
-                (&reply, &mut call)
-            {
-                call.write_handles_for(router.rules());
-            }
-            match (&reply, &mut call) {
-                // A receive with more messages computes their sums side by side itself.
-                (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
-                    call.share_sums_of(messages, &node.body_sums);
-                    // The other receives of the same entry are ready to run, and add their messages.
-                    after_ready_tasks().await;
-                }
-                (Ok(Outcome::Notified(messages)), call) => {
-                    // Boxed, so that the future of a send stays small.
-                    call.sign(Box::pin(node.signer.sign_received(messages)).await);
-                }
-                _ => {}
-            }
-            let response = call.answer(Some(reply), request_id);
-            match escaped {
-                Some(reserved) => response.map(|body| reserved.keep_with(body)),
-                None => response,
-            }
-        }
+        Ok(reply) => encode(node, call, reply, request_id).await,
         Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
     })
+}
+
+/// Encodes a reply, once there is memory for that.
+async fn encode(
+    node: &ApiContext,
+    mut call: Call,
+    reply: Reply,
+    request_id: &str,
+) -> Response<Bytes> {
+    let router = &node.router;
+    let counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
+    let escaped = match (&counted, &reply, &call) {
+        (Some(_), Ok(outcome), Call::Queues(call)) => call.escaped_bytes(outcome),
+        _ => None,
+    };
+    let escaped = match escaped {
+        Some(bytes) => Some(Box::pin(router.responses.reserve_escaped(bytes)).await),
+        None => None,
+    };
+    if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
+        (&reply, &mut call)
+    {
+        call.write_handles_for(router.rules());
+    }
+    match (&reply, &mut call) {
+        // A receive with more messages computes their sums side by side itself.
+        (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
+            call.share_sums_of(messages, &node.body_sums);
+            // The other receives of the same entry are ready to run, and add their messages.
+            after_ready_tasks().await;
+        }
+        (Ok(Outcome::Notified(messages)), call) => {
+            // Boxed, so that the future of a send stays small.
+            call.sign(Box::pin(node.signer.sign_received(messages)).await);
+        }
+        _ => {}
+    }
+    let response = call.answer(Some(reply), request_id);
+    match escaped {
+        Some(reserved) => response.map(|body| reserved.keep_with(body)),
+        None => response,
+    }
 }
 
 /// The topic or dead-letter queue for lack of which a command has failed.

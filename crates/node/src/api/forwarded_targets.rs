@@ -85,6 +85,33 @@ impl TargetWatch {
         (request, Some(TargetWatch { resource, body }))
     }
 
+    /// The bridge carries events to queues, but no messages out of them.
+    pub(super) fn warning_of_bridge(&self) -> Option<String> {
+        let (resource, body) = (self.resource, self.body.lock());
+        let source = match resource {
+            "a function" | "a pipe" => {
+                let input: Value = serde_json::from_slice(&body).ok()?;
+                target_in(
+                    input["EventSourceArn"]
+                        .as_str()
+                        .or(input["Source"].as_str())?,
+                )?
+            }
+            "a stack" => {
+                let (_, template) =
+                    form_urlencoded::parse(&body).find(|(name, _)| name == "TemplateBody")?;
+                let readers = ["AWS::Lambda::EventSourceMapping", "AWS::Pipes::Pipe"];
+                let reader = readers.into_iter().find(|it| template.contains(it))?;
+                target_in(&template).map(|_| format!("a queue with {reader}"))?
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "{resource} in MiniStack may read {source}, but gets no messages from zonemq's queues. Let zonemq call the \
+             function instead: see docs/functions.md"
+        ))
+    }
+
     pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let target = if resource == "a function" {

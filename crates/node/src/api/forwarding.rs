@@ -36,6 +36,9 @@ pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
     "/_localstack/state/reset",
 ];
 
+/// The header `User-Agent` of the bridge's own requests.
+pub(crate) const BRIDGE_AGENT: &str = "zonemq-bridge";
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -86,6 +89,11 @@ impl<'a> Forwarding<'a> {
         Forwarding::of(node).filter(|it| !it.to.is_only_for_sts)
     }
 
+    /// `None` unless that is the bridge to `MiniStack`.
+    pub(crate) fn of_bridge(node: &'a ApiContext) -> Option<Forwarding<'a>> {
+        Forwarding::of(node).filter(|it| it.to.is_bridge)
+    }
+
     /// Returns the response of the other emulator, or the reason why there is none in a form that SDKs show.
     pub(crate) async fn forward(&self, caller: IpAddr, request: Request<Body>) -> Response<Body> {
         let head = head_of(&request);
@@ -108,7 +116,11 @@ impl<'a> Forwarding<'a> {
         let (request, watch) = TargetWatch::of(&head, request);
         let response = self.exchange(request).await;
         if let (Some(watch), Ok(response)) = (watch, &response)
-            && let Some(warning) = watch.warning(response.headers().contains_key("x-localstack"))
+            && let Some(warning) = if self.to.is_bridge {
+                watch.warning_of_bridge()
+            } else {
+                watch.warning(response.headers().contains_key("x-localstack"))
+            }
         {
             // If so many wait, the user is warned already.
             let _ = self.to.warnings.try_send(warning);
@@ -123,8 +135,13 @@ impl<'a> Forwarding<'a> {
     }
 
     pub(crate) fn check_caller(&self, caller: IpAddr) -> Result<(), &'static str> {
-        let why = "zonemq passes requests for other services on only for callers on its own machine: start it with --other-services-from-anywhere";
-        (caller.is_loopback() || self.to.from_anywhere)
+        let why = if self.to.from_networks.is_empty() {
+            "zonemq passes requests for other services on only for callers on its own machine: start it with --other-services-from-anywhere"
+        } else {
+            "zonemq passes requests for other services on only for callers from private networks: start it with --other-services-from-anywhere"
+        };
+        let is_named = self.to.from_networks.iter().any(|it| it.contains(caller));
+        (caller.is_loopback() || is_named || self.to.from_anywhere)
             .then_some(())
             .ok_or(why)
     }

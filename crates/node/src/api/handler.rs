@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use axum::body::Body;
-use axum::http::header::ORIGIN;
+use axum::http::header::{ORIGIN, USER_AGENT};
 use axum::http::{Method, Request, Response, StatusCode};
 use bytes::Bytes;
 use http_body_util::{Either, Full};
@@ -17,7 +17,7 @@ use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
 use super::execution;
-use super::forwarding::{Forwarding, RESETS_OF_EMULATORS};
+use super::forwarding::{BRIDGE_AGENT, Forwarding, RESETS_OF_EMULATORS};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
@@ -46,6 +46,8 @@ struct Decoded {
     by: Option<Box<Requester>>,
     /// Present if the request may mean another queue than the one that it names.
     kept: Option<Box<KeptRequest>>,
+    /// The requests of the bridge to `MiniStack` are not the application's, so chaos and hints leave them alone.
+    is_of_bridge: bool,
 }
 
 /// A request that only its body has shown to be for another service.
@@ -192,14 +194,22 @@ async fn read<'a>(
                     does not contain their values";
         node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
     }
-    if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call) {
+    let is_of_bridge = Forwarding::of_bridge(node).is_some()
+        && (request.headers().get(USER_AGENT))
+            .is_some_and(|it| it.as_bytes().starts_with(BRIDGE_AGENT.as_bytes()));
+    if let (Some(chaos), Call::Queues(call), false) = (node.config.chaos(), &call, is_of_bridge) {
         chaos.decoded(call, &request);
     }
     let kept_identity = queue_lookup::may_be_needed(node, &call).then(|| identity.clone());
     let by = verified_caller(identity, transport(&request), &node.defaults);
     let by = by.map(|by| Box::new(with_headers(by, request.headers())));
     let kept = kept_identity.map(|identity| Box::new(KeptRequest { request, identity }));
-    Ok(Decoded { call, by, kept })
+    Ok(Decoded {
+        call,
+        by,
+        kept,
+        is_of_bridge,
+    })
 }
 
 /// Reads the body into the request, unless its caller is rejected before.
@@ -264,7 +274,12 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
 async fn answer(
     node: &ApiContext,
     caller: IpAddr,
-    Decoded { call, by, kept }: Decoded,
+    Decoded {
+        call,
+        by,
+        kept,
+        is_of_bridge,
+    }: Decoded,
     request_id: &str,
 ) -> Response<Bytes> {
     // The rare paths are boxed, so that the future of a send stays small.
@@ -275,6 +290,14 @@ async fn answer(
     }
     if let Call::Metrics(call) = call {
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
+    }
+    if is_of_bridge {
+        let answered = Box::pin(execution::answer_under(
+            None, node, caller, call, by, request_id,
+        ));
+        return answered
+            .await
+            .unwrap_or_else(|missed| missed.into_response(request_id));
     }
     if let Some(kept) = kept {
         let answering = queue_lookup::answer(node, caller, call, by, &kept, request_id);

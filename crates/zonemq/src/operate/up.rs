@@ -25,6 +25,7 @@ use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, ShapeArgs};
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
+use crate::local::ministack::Ministack;
 use crate::local::{parent_process, ports, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::operate::welcome::{print_json, print_next, print_welcome};
@@ -124,7 +125,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             "only `zonemq with` and `zonemq test` pass requests on to other services",
         ));
     }
-    args.other_services.check_port(args.shape.port)?;
+    args.other_services.check(args.shape.port)?;
     // `with` names them itself, once for all its clusters.
     if !args.is_internal() {
         ignored_input::of_local_cluster();
@@ -146,6 +147,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;
+    let mut ministack = Ministack::start_for(&folder, &mut cluster).await?;
     let setup = plan.for_nodes(args.temporary);
     folder.save_setup(&setup)?;
 
@@ -179,6 +181,9 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         folder.save(&cluster)?;
         if cluster.service.tls.is_some() {
             ca::save(&folder, &cluster).await?;
+        }
+        if let Some(ministack) = &mut ministack {
+            ministack.until_ready().await?;
         }
         set_up(&folder, &cluster, &plan, setup).await?;
         if let Some(address) = cluster.regional

@@ -9,26 +9,49 @@ use tokio::sync::mpsc;
 use zonemq_node::OtherServices;
 use zonemq_world::Address;
 
+use super::topics::PRIVATE_NETWORKS;
 use crate::failure::Failure;
 
 const MAX_WARNINGS: usize = 100;
+/// The value of `--other-services` with which zonemq starts the emulator itself.
+pub(crate) const MINISTACK: &str = "ministack";
 
 /// The options of `with` and `test`.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_field_names, reason = "they name the options")]
 pub(crate) struct OtherServicesArgs {
-    /// Pass requests for other AWS services, such as S3, to the emulator at this address: `http://127.0.0.1:5000`
-    #[arg(long, value_name = "URL", value_parser = address)]
+    /// Pass requests for other AWS services, such as S3, to the emulator at this address: `http://127.0.0.1:5000`. With
+    /// `ministack`, zonemq starts that emulator, and its events and stacks reach zonemq's queues and topics
+    #[arg(long, value_name = "URL", value_parser = emulator)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) other_services: Option<String>,
     /// Do that for callers from other machines and containers too
-    #[arg(long, requires = "other_services")]
+    #[arg(long)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) other_services_from_anywhere: bool,
+    /// Do that for callers from private networks too
+    #[arg(long, hide = true)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) other_services_from_private: bool,
+    /// The emulator is the bridge to `MiniStack`
+    #[arg(long, hide = true)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) other_services_bridged: bool,
+    /// The services that `MiniStack` offers, or none for all.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) other_service_names: Vec<String>,
     /// Pass only the calls of STS that zonemq does not answer to this emulator
     #[arg(long, hide = true, value_parser = address)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) other_sts: Option<String>,
+}
+
+fn emulator(text: &str) -> Result<String, String> {
+    if text == MINISTACK {
+        return Ok(text.to_owned());
+    }
+    address(text).map_err(|expected| format!("{expected}, or {MINISTACK}"))
 }
 
 /// The host and port of a URL.
@@ -43,21 +66,30 @@ fn address(url: &str) -> Result<String, String> {
 }
 
 impl OtherServicesArgs {
+    /// Whether zonemq has to start the emulator.
+    pub(crate) fn starts_ministack(&self) -> bool {
+        self.other_services.as_deref() == Some(MINISTACK)
+    }
+
     /// The same options for a command that this one starts.
     pub(crate) fn words(&self) -> Vec<OsString> {
-        let address = self
-            .other_services
-            .iter()
-            .map(|it| format!("--other-services=http://{it}"));
-        let anywhere = self
-            .other_services_from_anywhere
-            .then(|| "--other-services-from-anywhere".to_owned());
+        let address = self.other_services.iter().map(|it| match it.as_str() {
+            MINISTACK => format!("--other-services={it}"),
+            _ => format!("--other-services=http://{it}"),
+        });
+        let switches = [
+            (self.other_services_from_anywhere, "from-anywhere"),
+            (self.other_services_from_private, "from-private"),
+            (self.other_services_bridged, "bridged"),
+        ];
+        let switches = switches.into_iter().filter(|(is_on, _)| *is_on);
+        let switches = switches.map(|(_, name)| format!("--other-services-{name}"));
         let sts = self
             .other_sts
             .iter()
             .map(|it| format!("--other-sts=http://{it}"));
         address
-            .chain(anywhere)
+            .chain(switches)
             .chain(sts)
             .map(OsString::from)
             .collect()
@@ -93,14 +125,23 @@ impl OtherServicesArgs {
         Some(OtherServices {
             address,
             from_anywhere: self.other_services_from_anywhere,
+            from_networks: PRIVATE_NETWORKS
+                .split(',')
+                .filter(|_| self.other_services_from_private)
+                .filter_map(|it| it.parse().ok())
+                .collect(),
+            is_bridge: self.other_services_bridged,
             is_only_for_sts: self.other_services.is_none(),
             warnings,
         })
     }
 
-    /// Rejects the server's own address, at which a request would circle for ever.
-    pub(crate) fn check_port(&self, own: Option<u16>) -> Result<(), Failure> {
+    /// Rejects options without an effect, and the server's `own` port, at which a request would circle for ever.
+    pub(crate) fn check(&self, own: Option<u16>) -> Result<(), Failure> {
         match self.other_services.as_deref().map(str::parse::<Address>) {
+            None if self.other_services_from_anywhere => Err(Failure::usage(
+                "--other-services-from-anywhere needs --other-services",
+            )),
             Some(Ok(address)) if address.is_loopback() && Some(address.port) == own => {
                 Err(Failure::usage(
                     "--other-services names this server itself: give the other emulator another port",

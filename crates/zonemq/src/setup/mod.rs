@@ -11,6 +11,7 @@ pub(crate) mod image;
 pub(crate) mod init_scripts;
 pub(crate) mod other_emulators;
 pub(crate) mod queue_file;
+pub(crate) mod services;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -14,7 +14,7 @@ use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs};
 use crate::setup::SetupArgs;
-use crate::setup::{image, other_emulators};
+use crate::setup::{image, other_emulators, services};
 
 const ABOUT_THE_SERVER: &str = "\
 It accepts any access key, and requests from other machines. Queues can be deleted and created again at once. Everything
@@ -72,6 +72,11 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
             service.topics.default_to_private_networks();
         }
     }
+    let other_services = if image::replaces_localstack() {
+        services::with_variable(args.other_services)
+    } else {
+        args.other_services
+    };
     up::run(UpArgs {
         // A temporary one is used instead.
         data: DataArgs {
@@ -93,7 +98,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         stop_with_input: args.stop_with_input,
         listen: false,
         kms_keys: args.kms_keys,
-        other_services: args.other_services,
+        other_services,
         chaos: args.chaos,
         audience: if args.local {
             Audience::LocalTests

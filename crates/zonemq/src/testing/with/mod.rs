@@ -17,6 +17,7 @@ use zonemq_faults::chaos::Behaviour;
 use self::runner::{Entry, Runner};
 use crate::client::chaos::behaviours;
 use crate::failure::Failure;
+use crate::local::ministack;
 use crate::operate::ignored_input;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::public_url;
@@ -145,7 +146,10 @@ impl WithArgs {
         queues: Option<&CheckedFile>,
         entry: Entry,
     ) -> Result<Runner, Failure> {
-        self.other_services.check_port(self.port)?;
+        self.other_services.check(self.port)?;
+        if self.other_services.starts_ministack() {
+            ministack::python()?;
+        }
         ignored_input::of_local_cluster();
         if self.public_url().is_none() && surroundings::public_url().is_some() {
             print_error!(

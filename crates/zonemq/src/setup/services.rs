@@ -1,0 +1,79 @@
+//! LocalStack's variable `SERVICES`: in the image `zonemq-localstack`, it starts `MiniStack` with the services that it names.
+
+use crate::local::ministack;
+use crate::options::other_services::{MINISTACK, OtherServicesArgs};
+use crate::terminal::output::print_error;
+
+/// zonemq has these. `MiniStack` needs them too, for its shadows of queues and topics, and for the rest of STS.
+const OWN: [&str; 3] = ["sqs", "sns", "sts"];
+/// `MiniStack` runs code for the services whose names begin like this, as plain processes.
+const RUN_CODE: [&str; 6] = [
+    "appsync",
+    "cloudcontrol",
+    "cloudformation",
+    "cloudfront",
+    "glue",
+    "lambda",
+];
+
+/// The options, with what the variable adds to them. An explicit `--other-services` wins.
+pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
+    let variable = std::env::var("SERVICES").unwrap_or_default();
+    let (offered, refused) = choose(&variable, given.other_services_from_anywhere);
+    if given.other_services.is_some() {
+        return given;
+    }
+    if !refused.is_empty() {
+        print_error!(
+            "warning: {} of SERVICES would let each caller run code: to allow that, add the command \
+             --other-services-from-anywhere",
+            refused.join(", ")
+        );
+    }
+    if offered.is_empty() {
+        return given;
+    }
+    // An image that is derived from this one must still start.
+    if let Err(why) = ministack::python() {
+        print_error!("warning: SERVICES is ignored: {why}");
+        return given;
+    }
+    let callers = if given.other_services_from_anywhere {
+        "all callers"
+    } else {
+        "callers from private networks"
+    };
+    print_error!(
+        "MiniStack serves {} of SERVICES at the same port, for {callers}",
+        offered.join(", ")
+    );
+    OtherServicesArgs {
+        other_services: Some(MINISTACK.to_owned()),
+        other_services_from_private: true,
+        other_service_names: offered.into_iter().chain(OWN.map(str::to_owned)).collect(),
+        ..given
+    }
+}
+
+/// The other services of a list that are offered, and those that are refused. Old lists have a port behind a name.
+fn choose(list: &str, may_run_code: bool) -> (Vec<String>, Vec<String>) {
+    let words = list.split([',', ' ', '\t', '\n', '"', '\'']);
+    let names = words.filter_map(|it| Some(it.split(':').next()?.to_ascii_lowercase()));
+    let others = names.filter(|it| !it.is_empty() && !OWN.contains(&it.as_str()));
+    others.partition(|name| may_run_code || !RUN_CODE.iter().any(|it| name.starts_with(it)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn services_that_run_code_are_offered_only_on_request() {
+        let list = "sqs:4576, S3,lambda,dynamodb,lambda-core,";
+        let (offered, refused) = choose(list, false);
+        assert_eq!(offered, ["s3", "dynamodb"]);
+        assert_eq!(refused, ["lambda", "lambda-core"]);
+        assert_eq!(choose(list, true).0.len(), 4);
+        assert_eq!(choose("sqs,sns,sts", false), (Vec::new(), Vec::new()));
+    }
+}
