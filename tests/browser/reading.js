@@ -42,6 +42,16 @@ test("a run that kept every promise says so, and has no counterexample", async (
   await page.close();
 });
 
+test("the report of an application opens with what happened, and counts only the zones of the nodes", async () => {
+  const page = await open("application");
+  assert.equal(await page.title(), "leader-power-loss · zonemq");
+  assert.equal(await page.locator(".verdict").count(), 0);
+  assert.match(await page.locator("#headline .facts").textContent(), /nodes in 3 zones.*Guaranteesnot judged/);
+  assert.match(await page.locator("#lanes").getAttribute("aria-label"), /nodes in 3 zones$/);
+  assert.deepEqual(page.complaints, []);
+  await page.close();
+});
+
 test("each broken promise has its story and its calls", async () => {
   const page = await open();
   const stories = page.locator(".violations > li");

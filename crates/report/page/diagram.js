@@ -11,10 +11,7 @@ const diagram = {
 
 function startDiagram() {
   const { canvas } = diagram;
-  canvas.setAttribute(
-    "aria-label",
-    `Space-time diagram of ${count(run.nodes.length, "node")} in ${count(zones.length, "zone")}`,
-  );
+  canvas.setAttribute("aria-label", `Space-time diagram of ${clusterSize}`);
   surface(canvas, lanesHeight, drawDiagram);
   const at = (x, y) => thingAt(x, y, diagram.scale, diagram.drawn);
   movesTheWindow(canvas, () => diagram.scale, {

@@ -7,16 +7,17 @@ const VERDICTS = {
     mark: "M6 6 L18 18 M18 6 L6 18",
   },
   unknown: { words: () => "The verdict is unknown", mark: "M8 9 a4 4 0 1 1 5 4 q-1 .5 -1 2 M12 18 v1" },
-  not_judged: { words: () => "Guarantees were not judged", mark: "M6 12 H18" },
 };
 
+// The judge does not see the requests of an application. Its report opens with the expectations, or with what happened.
+const isJudged = run.verdict.kind !== "not_judged";
+
 function headline() {
-  const { words, mark } = VERDICTS[run.verdict.kind];
-  document.title = `${run.scenario}: ${words()} · zonemq`;
+  document.title = `${run.scenario}${isJudged ? `: ${VERDICTS[run.verdict.kind].words()}` : ""} · zonemq`;
   document.getElementById("headline").append(
     element("p", { class: "eyebrow" }, "zonemq · cluster run"),
     element("h1", {}, run.scenario),
-    element("p", { class: `verdict ${run.verdict.kind}` }, drawn(mark), element("strong", {}, words())),
+    ...(isJudged ? [verdictLine()] : []),
     ...expectations(),
     document.getElementById("opening").content.cloneNode(true),
     element("p", { class: "summary" }, run.verdict.kind === "unknown" ? `${run.verdict.reason} ` : "", run.summary),
@@ -27,6 +28,11 @@ function headline() {
   document.querySelector("#teaches p").textContent = run.teaches;
   document.getElementById("teaches").hidden = run.teaches === "";
   for (const id of ["queues", "to-queues"]) document.getElementById(id).hidden = !run.measurements.queue;
+}
+
+function verdictLine() {
+  const { words, mark } = VERDICTS[run.verdict.kind];
+  return element("p", { class: `verdict ${run.verdict.kind}` }, drawn(mark), element("strong", {}, words()));
 }
 
 function expectations() {
@@ -57,10 +63,11 @@ function facts() {
     ["Seed", run.seed ?? "none: this run cannot be repeated"],
     ["Length", seconds(run.end, 1)],
     ["Faults undone", run.healed === null ? "never" : `at ${seconds(run.healed, 1)}`],
-    ["Cluster", `${count(run.nodes.length, "node")} in ${count(zones.length, "zone")}`],
+    ["Cluster", clusterSize],
     ["Faults", run.faults.length.toLocaleString("en")],
     ["Requests", run.calls.length.toLocaleString("en")],
     ["RPCs", run.rpcs.length.toLocaleString("en")],
+    ...(isJudged ? [] : [["Guarantees", "not judged"]]),
   ];
   return element(
     "dl",

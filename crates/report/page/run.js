@@ -22,6 +22,7 @@ const runEnd = Math.max(run.end, 1000);
 
 // Zones in the order of the nodes, then those that only clients are in.
 const zones = [...new Set([...run.nodes, ...run.calls].map((it) => it.zone))];
+const clusterSize = `${count(run.nodes.length, "node")} in ${count(new Set(run.nodes.map((it) => it.zone)).size, "zone")}`;
 const clients = [...new Set(run.calls.map((call) => call.client))].sort(byName);
 const rpcKinds = [...new Set(run.rpcs.map((rpc) => rpc.kind))].sort();
 

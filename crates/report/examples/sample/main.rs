@@ -1,5 +1,6 @@
 //! Prints a page to look at: `sample > page.html`. `sample large` is as much as a page must bear,
-//! `sample pass` a run without a counterexample, `sample empty` one in which nothing happened.
+//! `sample pass` a run without a counterexample, `sample empty` one in which nothing happened, and
+//! `sample application` that of an application, whose clients are in no zone of the cluster.
 
 use std::io::Write as _;
 
@@ -15,6 +16,14 @@ fn main() -> std::io::Result<()> {
             verdict: Verdict::Pass,
             ..sample_run::leader_kill(sample_run::Size::Readable)
         },
+        Some("application") => {
+            let mut run = sample_run::leader_kill(sample_run::Size::Readable);
+            run.verdict = Verdict::NotJudged;
+            for call in &mut run.calls {
+                "regional".clone_into(&mut call.zone);
+            }
+            run
+        }
         Some("empty") => Timeline::default(),
         Some(other) => {
             return Err(std::io::Error::other(format!("no sample is named {other}")));
