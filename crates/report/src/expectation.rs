@@ -6,6 +6,7 @@ use zonemq_plot::Limit;
 use crate::figures::Figure;
 use crate::measurements::Measurements;
 use crate::parts::Part;
+use crate::queue_figures::first_exceeded;
 
 /// The exit code of a run that has kept all guarantees, but missed an expectation.
 pub const EXPECTATION_MISSED: u8 = 4;
@@ -21,6 +22,9 @@ pub struct Expectation {
     /// `None` if the run has not measured it, or if it is a time that never came. The expectation is then missed.
     pub value: Option<f64>,
     pub met: bool,
+    /// When `backlog_peak` or `oldest_age_millis` first exceeded `max`, which is when an alarm would fire.
+    #[serde(default)]
+    pub first_exceeded_millis: Option<f64>,
     /// All of this in a sentence.
     pub words: String,
 }
@@ -29,12 +33,19 @@ impl Expectation {
     /// Compares a figure of a run with its limits.
     pub fn check(figure: &str, min: Option<f64>, max: Option<f64>, run: &Measurements) -> Self {
         let (part, key) = Part::split(figure);
-        Expectation::of(
-            figure,
-            min,
-            max,
-            Figure::named(key).and_then(|it| it.of_part(run, part)),
-        )
+        let value = Figure::named(key).and_then(|it| it.of_part(run, part));
+        let mut result = Expectation::of(figure, min, max, value);
+        if let Some((queue, max)) = run.messages_of(part).zip(max)
+            && let Some(at) = first_exceeded(queue, key, max)
+        {
+            result.first_exceeded_millis = Some(at.round());
+            result.words = format!(
+                "{}; it first exceeded {max} at {:.1} s",
+                result.words,
+                at / 1e3
+            );
+        }
+        result
     }
 
     /// The result for a figure that was not measured.
@@ -60,6 +71,7 @@ impl Expectation {
             max,
             value,
             met: value.is_some_and(is_within),
+            first_exceeded_millis: None,
             words: format!("{figure} {is}, and should be {limits}"),
         }
     }

@@ -146,7 +146,7 @@ pub(crate) const COMMON: [Figure; 6] = [
     LONGEST_GAP,
     Figure {
         key: "unacknowledged_sends",
-        title: "Unacknowledged sends",
+        title: "Failed send attempts",
         source: Source::Run(|run| Some(float(run.unacknowledged))),
     },
     ELECTIONS,

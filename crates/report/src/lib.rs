@@ -38,6 +38,7 @@ mod expectation;
 mod fault_hits;
 mod figures;
 mod group_leaders;
+mod growth;
 mod html;
 mod measurements;
 mod message_log;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::due_sends::percentile;
+use crate::growth::Growth;
 use crate::message_log::{Message, MessageLog, WorkerTime};
 
 const MIN_INTERVAL: u64 = 1_000_000;
@@ -32,6 +33,9 @@ pub(crate) struct QueueMeasurements {
     pub(crate) done_mean: Option<u64>,
     #[serde(default)]
     pub(crate) workers: Option<WorkerTime>,
+    /// Known if the backlog is. Missing in reports of earlier releases.
+    #[serde(default)]
+    pub(crate) growth: Option<Growth>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,6 +142,8 @@ impl QueueMeasurements {
                 .map(|number| interval(number * length, (number + 1) * length))
                 .collect(),
             backlog: sees_all.then(|| Backlog::of(&messages, &sizes, end, disturbances)),
+            growth: sees_all
+                .then(|| Growth::of(&sizes, messages.iter().filter_map(|it| stay(it)), end)),
             wait_mean: waits.clone().sum::<u64>().checked_div(waits.count() as u64),
             done_p50: percentile(&times, 50),
             done_p99: percentile(&times, 99),

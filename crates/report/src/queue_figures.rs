@@ -131,6 +131,18 @@ const UTILISATION: Figure = Figure {
     source: Source::Queue(|queue| queue.workers.and_then(|it| percent(it.busy, it.available))),
 };
 
+/// The millisecond at which the backlog or the oldest age first exceeded a limit. `None` for all other figures.
+pub(crate) fn first_exceeded(queue: &QueueMeasurements, key: &str, limit: f64) -> Option<f64> {
+    let growth = queue.growth.as_ref()?;
+    if key == BACKLOG_PEAK.key {
+        growth.backlog_above(limit)
+    } else if key == OLDEST.key {
+        growth.age_above(limit)
+    } else {
+        None
+    }
+}
+
 /// The figures as members of a JSON object, which is a stable format. A recovery that never came is `null`.
 pub(crate) fn json(queue: &QueueMeasurements) -> Map<String, Value> {
     let value = |figure: &Figure| match figure.source {

@@ -77,6 +77,21 @@ impl SweepRun {
         missed.map(|it| it.figure.as_str()).collect()
     }
 
+    /// Whether it has kept all guarantees, and met all expectations.
+    fn has_passed(&self) -> bool {
+        self.verdict == Verdict::Pass && self.missed().is_empty()
+    }
+
+    /// Its verdict and its missed expectations in a few words. A run that has missed one is not called a pass.
+    fn result(&self) -> String {
+        let (verdict, missed) = (self.verdict.name(), self.missed().join(", "));
+        match self.verdict {
+            _ if missed.is_empty() => verdict.to_owned(),
+            Verdict::Pass => format!("missed {missed}"),
+            _ => format!("{verdict}, missed {missed}"),
+        }
+    }
+
     /// Its value on the horizontal axis.
     fn x(&self) -> &str {
         self.values.first().map_or("", String::as_str)
@@ -118,7 +133,7 @@ impl Sweep {
                 chosen.map(|it| format!("{} {}", it.key, rounded(it.of(&run.measurements))));
             chosen.collect::<Vec<_>>().join(", ")
         };
-        format!("{}: {}; {figures}", settings.join(", "), run.verdict.name())
+        format!("{}: {}; {figures}", settings.join(", "), run.result())
     }
 
     /// A row for each combination of values, with the median and range of each figure.
@@ -223,9 +238,9 @@ impl Sweep {
             .collect()
     }
 
-    /// How many runs kept all guarantees, in a sentence.
+    /// How many runs kept all guarantees and met all expectations, in a sentence.
     pub fn verdicts(&self) -> String {
-        let passed = self.runs.iter().filter(|run| run.verdict == Verdict::Pass);
+        let passed = self.runs.iter().filter(|run| run.has_passed());
         let missed = self.runs.iter().filter(|run| run.has_missed_its_faults());
         let missed = match missed.count() {
             0 => String::new(),
@@ -265,14 +280,7 @@ impl Sweep {
     pub fn page(&self) -> String {
         let (medians, figures) = (self.table(), self.shown());
         let rows = self.runs.iter().zip(1_u64..).map(|(run, number)| {
-            let first = [
-                format!("Run {number}"),
-                run.seed.to_string(),
-                match &run.missed()[..] {
-                    [] => run.verdict.name().to_owned(),
-                    missed => format!("{}, missed {}", run.verdict.name(), missed.join(", ")),
-                },
-            ];
+            let first = [format!("Run {number}"), run.seed.to_string(), run.result()];
             let figures = figures
                 .iter()
                 .map(|figure| rounded(figure.of(&run.measurements)));

@@ -304,3 +304,72 @@ fn a_missed_or_unmeasured_expectation_has_its_own_exit_code_unless_a_guarantee_i
     };
     assert_eq!(run.exit_code(), 1);
 }
+
+#[test]
+fn a_limit_on_the_backlog_or_the_oldest_age_says_when_it_was_first_exceeded() {
+    let mut run = stopped_from(2 * SECOND, 7 * SECOND);
+    for (figure, max, millis) in [
+        // The message of second 2 is the first that waits, and the eleventh arrives a second later.
+        ("backlog_peak", 10.0, Some(3_000.0)),
+        ("queues.jobs.backlog_peak", 50.0, Some(7_000.0)),
+        ("backlog_peak", 51.0, None),
+        ("oldest_age_millis", 10.0, Some(10.0)),
+        ("oldest_age_millis", 5_050.0, None),
+        ("wait_mean_millis", 1.0, None),
+        ("oldest_age_millis", 1_500.0, Some(3_500.0)),
+    ] {
+        let result = Expectation::check(figure, None, Some(max), &run.measurements);
+        assert_eq!(result.first_exceeded_millis, millis, "{}", result.words);
+        run.expectations = vec![result];
+    }
+    let words =
+        "oldest_age_millis is 5050, and should be at most 1500; it first exceeded 1500 at 3.5 s";
+    assert_eq!(run.expectations[0].words, words);
+    assert!(render(&run).contains(words));
+}
+
+#[test]
+fn a_run_of_a_sweep_that_misses_an_expectation_is_not_called_a_pass() {
+    let runs = [3, 7].map(|until| {
+        let measurements = stopped_from(2 * SECOND, until * SECOND).measurements;
+        SweepRun {
+            values: vec![until.to_string()],
+            seed: 1,
+            verdict: Verdict::Pass,
+            expectations: vec![Expectation::check(
+                "backlog_peak",
+                None,
+                Some(20.0),
+                &measurements,
+            )],
+            measurements,
+            warnings: Vec::new(),
+            report: String::new(),
+        }
+    });
+    let sweep = Sweep {
+        title: String::new(),
+        x_title: None,
+        teaches: String::new(),
+        keys: vec!["key".to_owned()],
+        figures: vec!["backlog_peak".to_owned()],
+        plot: Plot::Medians,
+        runs: runs.into(),
+    };
+    assert_eq!(
+        sweep.verdicts(),
+        "1 of 2 runs passed. Missed an expectation: 1."
+    );
+    assert_eq!(
+        sweep.describe(&sweep.runs[0]),
+        "3, seed 1: pass; backlog_peak 11"
+    );
+    assert_eq!(
+        sweep.describe(&sweep.runs[1]),
+        "7, seed 1: missed backlog_peak; backlog_peak 51"
+    );
+    assert!(
+        sweep.csv().contains("\n7,1,pass,"),
+        "the column has the verdict on guarantees"
+    );
+}

@@ -152,7 +152,9 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
             for missed in finished.expectations.iter().filter(|it| !it.met) {
                 print_line!("  {}", missed.line());
             }
-            for warning in &finished.warnings {
+            // The results count the runs that have each warning.
+            let is_new = |it: &&String| sweep.runs.iter().all(|run| !run.warnings.contains(it));
+            for warning in finished.warnings.iter().filter(is_new) {
                 print_line!("  warning: {warning}");
             }
             sweep.runs.push(finished);
