@@ -214,7 +214,7 @@ fn invalid_scenario_file_is_rejected_with_its_line_number() {
     let home = tempfile::tempdir().expect("a folder");
     let broken = TWO_FAULTS.replace("kind = \"kill\"", "kind = \"murder\"");
     let file = home.path().join("mine.toml").display().to_string();
-    let line = format!("{file}, line 13: unknown variant `murder`");
+    let line = format!("{file}, line 13: `murder` is not a kind of fault");
     assert_refused(&run(home.path(), &broken, &[]), &[&line]);
     let unknown = binary::run(&["run", "nonsense"]);
     assert_refused(&unknown, &["there is no scenario nonsense", "leader-kill"]);

@@ -157,6 +157,48 @@ def test_the_share_of_dead_letters_is_the_chance_to_fail_at_each_receive(
     assert share == pytest.approx(expected, abs=4 * deviation)
 
 
+OUTAGE = """
+arrivals.per_second = {rate}
+workers = {{ count = 12, work_millis = 100 }}
+queue = {{ visibility_seconds = {visibility}, max_receives = {receives} }}
+run = {{ seconds = {seconds}, surprises = false }}
+fault = [{{ kind = "fail-workers", at = 2, lasts = {lasts}, {hits} }}]
+"""
+
+
+def dead_letters_of_outage(folder, engine, setting, hits='target = "all"'):
+    rate, lasts, receives, visibility = setting
+    scenario = OUTAGE.format(
+        rate=rate,
+        lasts=lasts,
+        receives=receives,
+        visibility=visibility,
+        seconds=2 + lasts + 2 * visibility,
+        hits=hits,
+    )
+    return figures_of(folder, scenario, engine)["dead_letters"]
+
+
+@both_engines
+@pytest.mark.parametrize("setting", [(5, 12, 3, 3), (20, 10, 2, 2), (10, 6, 5, 2)], ids=str)
+def test_an_outage_kills_the_jobs_whose_receives_all_fall_into_it(engine, setting, tmp_path):
+    rate, lasts, receives, visibility = setting
+    expected = max(0, rate * (lasts - (receives - 1) * visibility))
+    dead = dead_letters_of_outage(tmp_path, engine, setting)
+    assert dead == pytest.approx(expected, rel=0.15, abs=3)
+
+
+@both_engines
+@pytest.mark.parametrize(
+    ("hits", "share"), [('target = "all", amount = 0.6', 0.6), ('target = "zone:a"', 1 / 3)]
+)
+def test_a_partial_outage_fails_its_share_of_the_work(engine, hits, share, tmp_path):
+    rate, lasts = 40, 10
+    dead = dead_letters_of_outage(tmp_path, engine, (rate, lasts, 1, 1), hits)
+    deviation = math.sqrt(rate * lasts * share * (1 - share))
+    assert dead == pytest.approx(rate * lasts * share, abs=4 * deviation)
+
+
 SLOW_SUBSCRIBER = "[subscribers.reports]\nwork_millis = 400\n"
 
 
@@ -191,13 +233,23 @@ def test_a_fair_queue_protects_a_quiet_tenant_only_with_enough_workers(engine, t
     assert unfair > 1_000
 
 
-def test_a_run_warns_if_requests_take_much_of_the_workers_time(tmp_path):
-    def warnings(settings):
-        (tmp_path / "s.toml").write_text(f"{OUTLASTED}{settings}".replace("2500", "200"))
+SHORT_JOBS = """
+arrivals.per_second = {rate}
+workers = {{ count = 30, work_millis = 200 }}
+disk.sync_millis = {sync}
+run = {{ seconds = 20, surprises = false }}
+"""
+
+
+def test_a_run_warns_if_requests_take_much_of_the_time_of_busy_workers(tmp_path):
+    def warnings(rate, sync):
+        (tmp_path / "s.toml").write_text(SHORT_JOBS.format(rate=rate, sync=sync))
         return json.loads(zonemq("run", tmp_path / "s.toml", "--engine", "sim", "--json"))[
             "warnings"
         ]
 
-    assert warnings("") == []
-    (warning,) = warnings("disk.sync_millis = 50")
-    assert "cut the capacity of the workers of jobs from 150 to " in warning
+    assert warnings(rate=100, sync=1) == []
+    assert warnings(rate=2, sync=50) == []
+    (warning,) = warnings(rate=100, sync=50)
+    assert warning.startswith("the workers of the queue jobs were busy for ")
+    assert "jobs a second instead of 150," in warning

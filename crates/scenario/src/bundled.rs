@@ -17,10 +17,11 @@ pub const BUNDLED: &[(&str, &str)] = files! {
     "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-synced" "memory-fills" "small-node"
     "overload" "overload-in-groups" "given-up" "applications-upgraded" "swarm" "zone-loss" "stopped-workers"
     "retry-storm" "short-visibility" "poison-in-a-group" "slow-subscriber" "noisy-tenant" "flaky-work"
+    "database-outage"
 };
 
 /// Those with which to begin an experiment. Most of the others keep a bug of zonemq from coming back.
-pub const FOR_USERS: [&str; 15] = [
+pub const FOR_USERS: [&str; 16] = [
     "zone-loss",
     "stopped-workers",
     "retry-storm",
@@ -29,6 +30,7 @@ pub const FOR_USERS: [&str; 15] = [
     "slow-subscriber",
     "noisy-tenant",
     "flaky-work",
+    "database-outage",
     "smoke",
     "leader-kill",
     "leader-in-the-minority",

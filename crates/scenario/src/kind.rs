@@ -7,8 +7,10 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
+use serde::{Deserialize, Deserializer, de};
+
+use crate::unknown_kind::UnknownKind;
 
 /// Three days. Queues keep messages for four days. If all nodes restart while most clocks are wrong, queues use the
 /// wrong time, but must not delete messages yet.
@@ -19,7 +21,7 @@ macro_rules! kinds {
     ($($(#[$documentation:meta])+ $kind:ident $(| $alias:literal)*: $properties:expr,)+) => {
         /// A kind of fault. `amount` is its strength, if it has one.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-        #[serde(rename_all = "kebab-case")]
+        #[serde(rename_all = "kebab-case", remote = "Self")]
         pub enum Kind {
             $($(#[$documentation])+ $(#[serde(alias = $alias)])* $kind,)+
         }
@@ -151,6 +153,8 @@ kinds! {
     /// They work more slowly; `amount`: how many times as long a job takes.
     SlowWorkers: both_engines(&["fault: slow-workers"])
         .amount(Amount { unit: "times as long", possible: 1.0..=1e6, by_chance: (2.0, 10.0) }),
+    /// Their work fails at its end, as during an outage of their database; `amount`: share of the work, by default all.
+    FailWorkers: both_engines(&["fault: fail-workers"]).amount(share(1.0, 1.0)),
 }
 
 const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];
@@ -258,7 +262,10 @@ impl Kind {
 
     /// Whether it happens to the workers of a scenario, and not to nodes.
     pub fn hits_workers(self) -> bool {
-        matches!(self, Kind::StopWorkers | Kind::SlowWorkers)
+        matches!(
+            self,
+            Kind::StopWorkers | Kind::SlowWorkers | Kind::FailWorkers
+        )
     }
 
     fn properties(self) -> &'static Properties {
@@ -340,6 +347,14 @@ impl Kind {
     /// Minimum and maximum of a random `amount`.
     pub fn amounts(self) -> (f64, f64) {
         self.amount().map_or((0.0, 0.0), |amount| amount.by_chance)
+    }
+}
+
+/// Replaces serde's error for an unknown name, which would list all kinds.
+impl<'de> Deserialize<'de> for Kind {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Kind, D::Error> {
+        let name = String::deserialize(from)?;
+        Kind::named(&name).ok_or_else(|| de::Error::custom(UnknownKind(&name)))
     }
 }
 

@@ -16,6 +16,7 @@ mod settings;
 mod single;
 mod size;
 mod target;
+mod unknown_kind;
 mod validation;
 mod variation;
 mod workload;

@@ -41,6 +41,10 @@ impl Planned {
         } = &self.fault;
         match kind {
             Kind::SlowWorkers => format!("{kind} of {target}, {amount:.1} times as long"),
+            Kind::FailWorkers => {
+                let percent = (amount * 1e4).round() / 100.0;
+                format!("{kind} of {target}, {percent}% of the work")
+            }
             _ => format!("{kind} of {target}"),
         }
     }

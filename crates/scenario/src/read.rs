@@ -8,6 +8,7 @@ use crate::encoding::check_toml_size;
 use crate::kind::Kind;
 use crate::scenario::Scenario;
 use crate::single::{PREFIX, of_kind};
+use crate::unknown_kind::UnknownKind;
 
 const FILE_END: &str = ".toml";
 
@@ -19,7 +20,7 @@ pub enum ScenarioError {
     #[error("there is no scenario {0}: use a file that ends in .toml, or one of {known}", known = known())]
     Unknown(String),
     /// There is no such kind of fault.
-    #[error("{0} is not a kind of fault, such as kind:kill")]
+    #[error("{}", UnknownKind(.0))]
     NoKind(String),
     /// The file cannot be read.
     #[error("{file} cannot be read: {source}")]
@@ -56,7 +57,7 @@ pub fn source(
         return Ok((*text).to_owned());
     }
     if let Some(wanted) = name.strip_prefix(PREFIX) {
-        let kind = Kind::named(wanted).ok_or_else(|| ScenarioError::NoKind(name.to_owned()))?;
+        let kind = Kind::named(wanted).ok_or_else(|| ScenarioError::NoKind(wanted.to_owned()))?;
         return Ok(of_kind(kind));
     }
     if !name.to_ascii_lowercase().ends_with(FILE_END) {
@@ -155,7 +156,14 @@ mod tests {
         let message =
             refused("teaches = \"\"\n[[fault]]\nkind = \"kil\"\ntarget = \"n1\"\nat = 1.0\n");
         assert!(
-            message.starts_with("mine.toml, line 3: unknown variant `kil`"),
+            message.starts_with(
+                "mine.toml, line 3: `kil` is not a kind of fault: did you mean `kill`?"
+            ),
+            "{message}"
+        );
+        let message = refused("[random]\npause_millis = [1, 2]\nweights.paus = 1");
+        assert!(
+            message.starts_with("mine.toml, line 3: `paus` is not a kind of fault"),
             "{message}"
         );
         let message =

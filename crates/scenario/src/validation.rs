@@ -418,6 +418,16 @@ mod tests {
                 stop("all").replace("stop", "slow") + "\n[workers]",
                 "set workers.work_millis",
             ),
+            (
+                stop("all").replace("stop", "fail"),
+                "add the table [workers]",
+            ),
+            (
+                stop("all")
+                    .replace("stop", "fail")
+                    .replace("at =", "amount = 50, at ="),
+                "is 0 to 1, as a share, and not 50",
+            ),
             ("arrivals.per_second = 20000".into(), "has about 400000"),
             ("arrivals.poison_at = [20]".into(), "use a longer run"),
             ("arrivals.per_second = nan".into(), "expected 0.001 to"),

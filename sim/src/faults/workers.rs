@@ -1,4 +1,4 @@
-//! Faults that stop or slow the workers of a scenario.
+//! Faults that stop or slow the workers of a scenario, or make their work fail.
 
 use std::time::Duration;
 

@@ -21,6 +21,15 @@ fn stopped_workers_leave_the_backlog_of_their_outage_and_recover() {
 }
 
 #[test]
+fn an_outage_of_the_database_kills_the_jobs_whose_receives_all_fall_into_it() {
+    let limits = "dead_letters = { min = 28, max = 32 }\noldest_age_millis.max = 2000";
+    let text = expecting(4, "database-outage", limits);
+    assert!(text.contains("expectation met: dead_letters"), "{text}");
+    // The first job that fails is stored at 2.9 s.
+    assert!(text.contains("first exceeded 2000 at 4.9 s"), "{text}");
+}
+
+#[test]
 fn a_slow_subscriber_has_a_growing_backlog_and_the_others_do_not_wait() {
     let limits = "queues.reports.backlog_end = { min = 190, max = 215 }
                   queues.reports.utilisation_percent.min = 99

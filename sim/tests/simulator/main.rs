@@ -39,8 +39,9 @@ fn scenarios() -> Vec<String> {
 }
 
 /// Scenarios that have their own tests, with additional assertions.
-const TESTED_SEPARATELY: [&str; 6] = [
+const TESTED_SEPARATELY: [&str; 7] = [
     "stopped-workers",
+    "database-outage",
     "partial-partition",
     "leader-kill",
     "slow-election",

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use zonemq_scenario::Kind;
 use zonemq_tests::binary;
 
 /// No file has this key or word.
@@ -41,6 +42,13 @@ pub(super) fn keys() -> BTreeSet<String> {
         read.expect_err("the end is refused").to_string()
     };
     describe("scenario: ", &of_scenario, &mut lines);
+    // The error for an unknown kind of fault names only similar ones.
+    for name in Kind::ALL.into_iter().flat_map(Kind::names) {
+        let fault = format!("fault = [{{ kind = '{name}', target = 'n1', at = 1 }}]");
+        if zonemq_scenario::parse("file.toml", &fault).is_ok() {
+            lines.insert(format!("scenario: fault[].kind = {name}"));
+        }
+    }
     let of_queues = |text: &str| {
         let text = format!("{text}\n{END}");
         refusal_of_queues(folder.path(), "queues.toml", &text)

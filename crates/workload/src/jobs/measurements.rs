@@ -12,6 +12,8 @@ use crate::schedule::micros;
 
 /// Workers that spend more of their time on requests get a warning.
 const MAX_SHARE_OF_REQUESTS: f64 = 0.2;
+/// Workers that are busy for less of the run get no such warning, because they have capacity to spare.
+const MIN_UTILISATION: f64 = 0.5;
 
 impl JobBoard {
     /// What became of the jobs that were due before `until`, by the name of their sender.
@@ -51,23 +53,26 @@ impl JobBoard {
         measurements.add_queues(&logs, micros(self.length));
     }
 
-    /// A sentence for each queue whose workers have lost much of their capacity to slow requests.
+    /// A sentence for each queue whose workers have lost much of their capacity to slow requests, and have needed it.
     pub(crate) fn capacity_warnings(&self) -> Vec<String> {
         let warning = |(queue, effort): (&WorkQueue, &Effort)| {
             let (work, busy) = (effort.work, effort.work + effort.requests);
+            let workers = u32::try_from(queue.workers.count).map_or(0.0, f64::from);
+            let utilisation = busy.div_duration_f64(self.length) / workers;
             let is_cut = queue.workers.work_millis > 0
                 && effort.deliveries > 0
+                && utilisation > MIN_UTILISATION
                 && effort.requests > busy.mul_f64(MAX_SHARE_OF_REQUESTS);
-            let workers = u32::try_from(queue.workers.count).map_or(0.0, f64::from);
             let capacity =
                 |time: Duration| workers * f64::from(effort.deliveries) / time.as_secs_f64();
             is_cut.then(|| {
                 format!(
-                    "receives and deletes have cut the capacity of the workers of {} from {:.0} to {:.0} jobs a second: \
-                     the cluster or this machine is slow for such short jobs",
+                    "the workers of the queue {} were busy for {:.0}% of the run, and can do only {:.0} jobs a second instead \
+                     of {:.0}, because each job also needs a receive and a delete: add workers, or use a faster cluster",
                     queue.name,
-                    capacity(work),
-                    capacity(busy)
+                    100.0 * utilisation,
+                    capacity(busy),
+                    capacity(work)
                 )
             })
         };

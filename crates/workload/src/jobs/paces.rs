@@ -1,15 +1,23 @@
-//! How fast the workers of a zone work at each time of a run. Pure.
+//! How fast the workers of a zone work at each time of a run, and how much of their work fails. Pure.
 
 use std::time::Duration;
 
 use zonemq_scenario::{Kind, Planned};
 
-/// From each of these times on: how many times as long work takes, or `None` while the workers are stopped. The first
-/// is at zero, and the last is the usual pace.
-pub(super) struct Paces(Vec<(Duration, Option<f64>)>);
+/// The periods of a run, ordered by time. The first begins at zero, and the last has no fault.
+pub(super) struct Paces(Vec<Period>);
+
+/// A time in which the same faults are active. It lasts until the next period begins.
+struct Period {
+    from: Duration,
+    /// How many times as long work takes, or `None` while the workers are stopped.
+    pace: Option<f64>,
+    /// The share of the work that fails.
+    failure_share: f64,
+}
 
 impl Paces {
-    /// `faults` are those of workers, ordered by time. Of two that slow them, the stronger counts.
+    /// `faults` are those of workers, ordered by time. Of two of the same kind, the stronger counts.
     pub(super) fn of(faults: &[Planned], zone: &str) -> Paces {
         let hits = |it: &&Planned| it.fault.target.nodes().has_workers_of(zone) == Some(true);
         let mut waiting = faults.iter().filter(hits).peekable();
@@ -17,23 +25,38 @@ impl Paces {
         let mut times: Vec<Duration> = changes.chain([Duration::ZERO]).collect();
         times.sort_unstable();
         times.dedup();
-        let mut active = Vec::new();
+        let mut active: Vec<&Planned> = Vec::new();
         let paces = times.into_iter().map(|time| {
             active.extend(std::iter::from_fn(|| waiting.next_if(|it| it.at <= time)));
             active.retain(|it| it.at + it.lasts > time);
-            let slowest = active.iter().map(|it| it.fault.amount).fold(1.0, f64::max);
+            let strongest = |kind| {
+                let of_kind = active.iter().filter(|it| it.fault.kind == kind);
+                of_kind.map(|it| it.fault.amount).reduce(f64::max)
+            };
             let is_stopped = active.iter().any(|it| it.fault.kind == Kind::StopWorkers);
-            (time, (!is_stopped).then_some(slowest))
+            Period {
+                from: time,
+                pace: (!is_stopped).then(|| strongest(Kind::SlowWorkers).unwrap_or(1.0)),
+                failure_share: strongest(Kind::FailWorkers).unwrap_or(0.0),
+            }
         });
         Paces(paces.collect())
     }
 
+    /// The position of the period that contains this time.
+    fn position(&self, time: Duration) -> usize {
+        self.0.partition_point(|it| it.from <= time) - 1
+    }
+
+    /// The probability that a fault makes work fail that ends at this time.
+    pub(super) fn failure_share(&self, end: Duration) -> f64 {
+        self.0[self.position(end)].failure_share
+    }
+
     /// The pace at this time, and all later ones, each with its beginning.
     fn since(&self, now: Duration) -> impl Iterator<Item = (Duration, Option<f64>)> {
-        let current = self.0.partition_point(|(from, _)| *from <= now) - 1;
-        self.0[current..]
-            .iter()
-            .map(move |(from, pace)| (now.max(*from), *pace))
+        let periods = self.0[self.position(now)..].iter();
+        periods.map(move |it| (now.max(it.from), it.pace))
     }
 
     /// The first time from now on at which the workers run.
@@ -80,5 +103,23 @@ mod tests {
         assert_eq!(a.end_of(at(31), at(0)), Err(at(31)));
         assert_eq!(b.end_of(at(29), at(2)), Ok(at(31)));
         assert_eq!([a, b].map(|it| it.next_start(at(31))), [at(40), at(31)]);
+    }
+
+    #[test]
+    fn work_fails_with_the_share_of_the_strongest_fault_of_its_zone_and_keeps_its_pace() {
+        let text = "fault = [{ kind = 'fail-workers', target = 'all', at = 10, lasts = 20, amount = 0.25 },
+                             { kind = 'fail-workers', target = 'zone:a', at = 15, lasts = 5 },
+                             { kind = 'slow-workers', target = 'all', at = 25, lasts = 10, amount = 5 }]";
+        let faults = plan(&parse("", text).unwrap(), &mut Seeded::for_plan(1));
+        let at = Duration::from_secs;
+        let shares = |zone| {
+            let paces = Paces::of(&faults, zone);
+            [9, 10, 15, 20, 29, 30]
+                .map(|it| paces.failure_share(at(it)))
+                .to_vec()
+        };
+        assert_eq!(shares("a"), [0.0, 0.25, 1.0, 0.25, 0.25, 0.0]);
+        assert_eq!(shares("b"), [0.0, 0.25, 0.25, 0.25, 0.25, 0.0]);
+        assert_eq!(Paces::of(&faults, "a").end_of(at(9), at(8)), Ok(at(17)));
     }
 }

@@ -40,8 +40,11 @@ pub(crate) async fn work<N: Network, C: Random>(
             let end = paces.end_of(board.recorder.elapsed(), work);
             let is_working = board.works_until(end.unwrap_or_else(|stop| stop)).await;
             let worked = now();
-            let is_unlucky =
-                workers.fail_percent > 0.0 && client.happens(workers.fail_percent / 100.0);
+            let of_faults = end.map_or(0.0, |end| paces.failure_share(end));
+            // A share of zero draws no random number, which would change the rest of the seed's run.
+            let is_unlucky = [workers.fail_percent / 100.0, of_faults]
+                .into_iter()
+                .any(|share| share > 0.0 && client.happens(share));
             if !is_working || !(end.is_err() || is_unlucky || job.is_some_and(|it| it.is_poison)) {
                 if let Some(number) = number {
                     board.state().fates[number].done_in |= 1 << position;
