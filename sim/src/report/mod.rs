@@ -1,6 +1,7 @@
 //! Prints the results of a run.
 
 pub(crate) mod observer;
+pub(crate) mod progress_line;
 pub(crate) mod timeline;
 pub(crate) mod trace;
 

@@ -36,6 +36,7 @@ use crate::invariants::Invariants;
 use crate::invariants::pressure;
 use crate::invariants::progress::Progress;
 use crate::report::observer::Observer;
+use crate::report::progress_line::ProgressLine;
 use crate::search::syncs;
 use crate::world::{EPOCH, recorder};
 
@@ -156,6 +157,7 @@ pub(crate) fn run(
         backpressure_until: scenario.run.backpressure.then_some(busy),
         out_of_memory: None,
         steps: 0,
+        progress_line: ProgressLine::on_terminal(busy),
     };
     let is_set_up = run.set_up()?;
     let origin = run.cluster.now();
@@ -278,6 +280,7 @@ struct Run {
     backpressure_until: Option<Duration>,
     out_of_memory: Option<String>,
     steps: u64,
+    progress_line: Option<ProgressLine>,
 }
 
 impl Run {
@@ -309,6 +312,9 @@ impl Run {
                 .out_of_memory
                 .take()
                 .or_else(|| pressure::out_of_memory(&self.cluster));
+            if let Some((line, origin)) = self.progress_line.as_mut().zip(self.injector.origin) {
+                line.update(self.cluster.now().saturating_sub(origin));
+            }
         }
         for jumps in &mut self.time_jumps {
             jumps.look(&self.cluster, &self.pool.recorder);

@@ -1,6 +1,7 @@
 //! Starts the simulator, which is a separate program: only its nodes can have injected bugs.
 
 use std::env;
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::process::{ExitCode, Output, Stdio};
 
@@ -52,21 +53,37 @@ pub(super) async fn forward(mut command: Command) -> Result<ExitCode, Failure> {
 }
 
 /// Runs the simulator, and returns what it printed. Fails if it has no verdict.
-pub(super) async fn capture(mut command: Command) -> Result<String, Failure> {
+pub(super) async fn capture(command: Command) -> Result<String, Failure> {
+    capture_with(command, Stdio::piped()).await
+}
+
+/// The same, but a terminal shows the progress of the simulator, and its errors.
+pub(super) async fn capture_with_progress(command: Command) -> Result<String, Failure> {
+    if io::stderr().is_terminal() {
+        capture_with(command, Stdio::inherit()).await
+    } else {
+        capture(command).await
+    }
+}
+
+async fn capture_with(mut command: Command, errors: Stdio) -> Result<String, Failure> {
+    let child = command.stdout(Stdio::piped()).stderr(errors).spawn();
+    let child = child.context(CANNOT_RUN)?;
     let Output {
         status,
         stdout,
         stderr,
-    } = command.output().await.context(CANNOT_RUN)?;
+    } = child.wait_with_output().await.context(CANNOT_RUN)?;
     let has_verdict = match status.code() {
         Some(USAGE) => !stdout.is_empty(),
         code => code.is_some_and(|it| it < USAGE || it == i32::from(EXPECTATION_MISSED)),
     };
     if !has_verdict {
-        let reason = String::from_utf8_lossy(&stderr);
-        return Err(
-            with_cause(anyhow!("{PROGRAM} failed ({status}): {}", reason.trim()).into()).await,
-        );
+        let failure = match String::from_utf8_lossy(&stderr).trim() {
+            "" => anyhow!("{PROGRAM} failed ({status})"),
+            reason => anyhow!("{PROGRAM} failed ({status}): {reason}"),
+        };
+        return Err(with_cause(failure.into()).await);
     }
     Ok(String::from_utf8_lossy(&stdout).into_owned())
 }

@@ -41,7 +41,7 @@ pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), F
     let report = args.report.as_deref().unwrap_or(temporary.path());
     let mut command = command(args, Some(report))?;
     command.arg("--brief");
-    let printed = simulator::capture(command).await?;
+    let printed = simulator::capture_with_progress(command).await?;
     match report_file::read(report) {
         Ok(timeline) => Ok((timeline, printed)),
         Err(failure) => Err(simulator::with_cause(failure).await),
