@@ -118,8 +118,8 @@ impl UpArgs {
 /// Tools that were written for LocalStack wait for this line in the output of a server for tests.
 pub(crate) const READY_LINE: &str = "Ready.";
 
-pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
-    let started = Instant::now();
+/// Refuses options that do not fit together, and names input that has no effect.
+fn check_input(args: &UpArgs) -> Result<(), Failure> {
     if args.other_services.other_services.is_some() && !args.temporary {
         return Err(Failure::usage(
             "only `zonemq with` and `zonemq test` pass requests on to other services",
@@ -130,6 +130,21 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     if !args.is_internal() {
         ignored_input::of_local_cluster();
     }
+    Ok(())
+}
+
+/// Returns when the process that has started this one is gone, if that stops the cluster.
+async fn until_orphaned(args: &UpArgs) {
+    if args.stop_with_input || args.is_internal() {
+        parent_process::input_ended().await;
+    } else {
+        std::future::pending::<()>().await;
+    }
+}
+
+pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
+    let started = Instant::now();
+    check_input(&args)?;
     let plan = SetupPlan::read(&args.setup)?;
     // Removed when this function returns, whatever it returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
@@ -152,13 +167,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     folder.save_setup(&setup)?;
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    let mut orphaned = pin!(async {
-        if args.stop_with_input || args.is_internal() {
-            parent_process::input_ended().await;
-        } else {
-            std::future::pending::<()>().await;
-        }
-    });
+    let mut orphaned = pin!(until_orphaned(&args));
     let lifetime = if args.detach {
         Lifetime::Detached
     } else {

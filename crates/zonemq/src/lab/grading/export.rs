@@ -91,7 +91,7 @@ fn best_rows(text: &str, first_line: usize) -> Vec<Row<'_>> {
     let best = readings.max_by_key(|rows| {
         let count = |is_so: fn(&Row<'_>) -> bool| rows.iter().filter(|it| is_so(it)).count();
         (
-            count(|row| row.has_link_cell()),
+            rows.iter().filter(|it| it.has_link_cell()).count(),
             count(|row| row.cells.len() > 1),
         )
     });
@@ -203,10 +203,10 @@ impl Cell {
             rest = after.trim_start_matches(|it| is_separator(it) || AFTER_LINK.contains(it));
         }
         texts.push(rest);
-        let lines = texts.iter().flat_map(|it| it.split(['\r', '\n']));
-        let lines: Vec<_> = lines.map(str::trim).filter(|it| !it.is_empty()).collect();
+        let parts = texts.iter().flat_map(|it| it.split(['\r', '\n']));
+        let parts: Vec<_> = parts.map(str::trim).filter(|it| !it.is_empty()).collect();
         Cell {
-            text: lines.join(" "),
+            text: parts.join(" "),
             links,
         }
     }
