@@ -285,8 +285,9 @@ def test_the_variable_services_adds_those_of_ministack_that_run_no_code(start):
     container("""curl -sf localhost:4566/_localstack/health | grep '"s3": "running"'""")
     container("aws --endpoint-url http://localstack:4566 s3 cp /etc/hosts s3://photos/shoes.jpg")
     container.until(lambda: "shoes.jpg" in container("zonemq peek uploads --json"))
-    for call in ("lambda list-functions", "kinesis list-streams"):
+    for call in ("lambda list-functions", "cloudformation list-stacks", "kinesis list-streams"):
         assert container.attempt(f"awslocal {call}").returncode != 0
+    container("awslocal s3 ls")
     assert container.log().count("warning") == 1
     assert "lambda of SERVICES" in container.log()
 

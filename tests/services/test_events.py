@@ -1,11 +1,13 @@
 """Events of MiniStack's services reach zonemq's queues and topics, once in a run without faults."""
 
+import contextlib
 import datetime
 import json
+import urllib.error
 import urllib.request
 
 import pytest
-from application import eventually
+from application import eventually, key_of
 
 
 def target_of(app, kind):
@@ -122,3 +124,23 @@ def test_an_event_that_cannot_be_delivered_gets_one_line(server, app, exists, re
     put_events(app, "x" * 2000)
     (line,) = eventually(server.new_warnings)
     assert reason in line
+
+
+def test_a_kept_queue_gets_events_after_each_reset_of_ministack(server, app):
+    queue = app.queue("work")
+    for number in range(10):
+        app.bucket("photos", queue)
+        app.s3.put_object(Bucket="photos", Key=str(number), Body=b"")
+        assert list(map(key_of, eventually(lambda: app.take("work")))) == [str(number)]
+        urllib.request.urlopen(f"{server.endpoint}/_ministack/reset", b"").close()
+
+
+def test_a_region_that_no_client_accepts_gets_one_line_and_holds_up_no_other(server, app):
+    signature = {"Authorization": "AWS4-HMAC-SHA256 Credential=a/20270101/123/s3/aws4_request"}
+    for _ in range(2):
+        request = urllib.request.Request(f"{server.endpoint}/b12", None, signature, method="PUT")
+        with contextlib.suppress(urllib.error.HTTPError):
+            urllib.request.urlopen(request).close()
+    (line,) = server.new_warnings()
+    assert "gets no events in 123" in line
+    app.bucket("photos", app.queue("work"))

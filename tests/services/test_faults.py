@@ -51,6 +51,20 @@ def test_each_of_200_events_arrives_while_the_leader_fails(fault):
     assert code == 0 and "warning" not in printed, printed
 
 
+def test_a_new_queue_gets_events_while_the_first_node_is_paused():
+    script = """
+import os, subprocess
+from application import Application
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+subprocess.run([os.environ["ZONEMQ_BIN"], "fault", "pause", "n1"], check=True)
+app.bucket("photos", app.queue("work"))
+app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
+assert app.keys_in("work")[0] == "shoes.jpg"
+"""
+    code, printed = under_with(["--zones", "a,b,c", "--regional"], sys.executable, "-c", script)
+    assert code == 0, printed
+
+
 def test_no_event_from_before_a_reset_arrives_after_it(tmp_path):
     (tmp_path / "queues.toml").write_text("[queues.work]")
     with Server(tmp_path, "--queues", tmp_path / "queues.toml") as server:

@@ -135,3 +135,61 @@ def test_a_reset_does_not_bring_back_the_queues_of_a_stack(server, app):
     app.queue("work", VisibilityTimeout="7")
     app.cloudformation.describe_stacks()
     assert names(app) == ["work"] and app.attributes("work")["VisibilityTimeout"] == "7"
+
+
+def test_a_queue_and_a_topic_from_before_a_stack_outlast_it(app):
+    app.topic_for("work")
+    app.sqs.send_message(QueueUrl=app.url("work"), MessageBody="17")
+    same = {
+        "Work": resource("SQS::Queue", QueueName="work"),
+        "News": resource("SNS::Topic", TopicName="work"),
+    }
+    app.deploy(same)
+    app.cloudformation.delete_stack(StackName="shop")
+    app.wait_for_stack("delete")
+    assert names(app) == ["work", "work"] and app.events_in("work") == [17]
+
+
+def test_the_policies_of_a_stack_reach_a_queue_and_a_topic_outside_of_it(app):
+    topic = app.topic_for("work")
+    allow = {"Sid": "Own", "Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}
+    policy = {"PolicyDocument": {"Version": "2012-10-17", "Statement": [allow]}}
+    app.deploy(
+        {
+            "OfQueue": resource("SQS::QueuePolicy", Queues=[app.url("work")], **policy),
+            "OfTopic": resource("SNS::TopicPolicy", Topics=[topic], **policy),
+        }
+    )
+    assert "Own" in app.attributes("work")["Policy"]
+    assert "Own" in app.sns.get_topic_attributes(TopicArn=topic)["Attributes"]["Policy"]
+
+
+def test_a_topic_keeps_its_events_when_a_second_stack_names_it(app):
+    app.deploy({"News": SHOP["News"]})
+    template = json.dumps({"Resources": {"News": SHOP["News"]}})
+    app.cloudformation.create_stack(StackName="second", TemplateBody=template)
+    waiter = app.cloudformation.get_waiter("stack_create_complete")
+    waiter.wait(StackName="second", WaiterConfig={"Delay": 0.05, "MaxAttempts": 2000})
+    app.bucket("photos", app.topic_for("news"))
+    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
+    assert app.keys_in("news") == ["shoes.jpg"]
+
+
+def test_an_event_source_mapping_takes_no_events_and_gets_one_line(server, app):
+    code = {"ZipFile": "def handler(event, context): pass"}
+    settings = {"Runtime": "python3.11", "Handler": "index.handler", "Role": app.role}
+    mapping = {"FunctionName": {"Ref": "Reader"}, "EventSourceArn": WORK}
+    app.deploy(
+        SHOP
+        | {
+            "Reader": resource("Lambda::Function", Code=code, **settings),
+            "Mapping": resource("Lambda::EventSourceMapping", **mapping),
+        }
+    )
+    (mapping,) = getattr(app, "lambda").list_event_source_mappings()["EventSourceMappings"]
+    (line,) = server.new_warnings()
+    assert mapping["State"] == "Disabled" and ":work is disabled" in line
+    keys = [str(it) for it in range(20)]
+    for key in keys:
+        app.s3.put_object(Bucket="photos", Key=key, Body=b"")
+    assert sorted(app.keys_in("work", len(keys))) == sorted(keys)

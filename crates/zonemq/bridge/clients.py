@@ -1,12 +1,15 @@
 """Clients for the public APIs of zonemq and of MiniStack."""
 
+import contextlib
+import os
 import threading
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import botocore.session
 from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
+from botocore.exceptions import BotoCoreError, ClientError, InvalidRegionError, ParamValidationError
+from botocore.parsers import ResponseParserError
 
 # zonemq spares the requests with this header from chaos, and does not count them.
 USER_AGENT = "zonemq-bridge"
@@ -16,6 +19,12 @@ MINISTACK_TIMEOUT_SECONDS = 120
 THROTTLED = ("RequestThrottled", "Throttling")
 
 Json = dict[str, Any]
+
+
+def is_offered(service: str) -> bool:
+    """MiniStack has all services, unless the variable names some."""
+    named = os.environ.get("SERVICES", "")
+    return not named or service in named.split(",")
 
 
 class Scope(NamedTuple):
@@ -47,19 +56,32 @@ class RefusedError(Exception):
         self.is_conflict = any(it in code for it in ("AlreadyExists", "NameExists"))
 
 
-class Server:
-    """One of the two servers, as seen in one scope. After a failure, the next node is tried."""
+class Nodes:
+    """The URLs of one server, with the position of the one that has answered last."""
 
-    def __init__(self, clients: "Clients", scope: Scope, urls: list[str], timeout: int) -> None:
-        self._clients, self._scope, self._urls, self._timeout = clients, scope, urls, timeout
-        self._node = 0
+    def __init__(self, urls: list[str], timeout: int) -> None:
+        self.urls, self.timeout, self.current = urls, timeout, 0
+
+
+class Server:
+    """One of the two servers, as seen in one scope."""
+
+    def __init__(self, clients: "Clients", scope: Scope, nodes: Nodes) -> None:
+        self._clients, self._scope, self._nodes = clients, scope, nodes
 
     def call(self, service: str, operation: str, **parameters: Any) -> Json:
-        node = self._node
-        client = self._clients.client(service, self._scope, self._urls[node], self._timeout)
+        """The server is unavailable only if each of its nodes is."""
+        for _ in self._nodes.urls[1:]:
+            with contextlib.suppress(UnavailableError):
+                return self._call_once(service, operation, parameters)
+        return self._call_once(service, operation, parameters)
+
+    def _call_once(self, service: str, operation: str, parameters: Json) -> Json:
+        nodes, node = self._nodes, self._nodes.current
         try:
+            client = self._clients.client(service, self._scope, nodes.urls[node], nodes.timeout)
             response: Json = getattr(client, operation)(**parameters)
-        except ParamValidationError as error:
+        except (ParamValidationError, InvalidRegionError, ResponseParserError) as error:
             raise RefusedError("InvalidParameter", str(error)) from error
         except (ClientError, BotoCoreError) as error:
             if isinstance(error, ClientError):
@@ -67,7 +89,7 @@ class Server:
                 status = error.response["ResponseMetadata"]["HTTPStatusCode"]
                 if status < 500 and code not in THROTTLED:
                     raise RefusedError(code, message) from error
-            self._node = (node + 1) % len(self._urls)
+            nodes.current = (node + 1) % len(nodes.urls)
             raise UnavailableError(str(error)) from error
         return response
 
@@ -76,9 +98,12 @@ class Server:
         while True:
             page = self.call(service, operation, **parameters)
             yield from page.get(member, [])
-            if not page.get("NextToken"):
+            if token := page.get("NextToken"):
+                parameters["NextToken"] = token
+            elif marker := page.get("NextMarker"):
+                parameters["Marker"] = marker
+            else:
                 return
-            parameters["NextToken"] = page["NextToken"]
 
     def queue_names(self) -> set[str]:
         urls = self.pages("sqs", "list_queues", "QueueUrls", MaxResults=1000)
@@ -93,18 +118,18 @@ class Clients:
 
     def __init__(self, settings: Json, ministack_url: str) -> None:
         self.default_scope = Scope(settings["account"], settings["region"])
-        self._nodes: list[str] = settings["nodes"]
+        self._zonemq = Nodes(settings["nodes"], ZONEMQ_TIMEOUT_SECONDS)
         self._key: tuple[str, str] = (settings["key"], settings["secret"])
-        self._ministack_url = ministack_url
+        self._ministack = Nodes([ministack_url], MINISTACK_TIMEOUT_SECONDS)
         self._session = botocore.session.Session()
         self._clients: dict[tuple[str, Scope, str], Any] = {}
         self._lock = threading.Lock()
 
     def zonemq(self, scope: Scope) -> Server:
-        return Server(self, scope, self._nodes, ZONEMQ_TIMEOUT_SECONDS)
+        return Server(self, scope, self._zonemq)
 
     def ministack(self, scope: Scope) -> Server:
-        return Server(self, scope, [self._ministack_url], MINISTACK_TIMEOUT_SECONDS)
+        return Server(self, scope, self._ministack)
 
     def client(self, service: str, scope: Scope, url: str, timeout: int) -> Any:
         # For both servers, an access key of twelve digits names its account.

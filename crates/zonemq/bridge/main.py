@@ -24,7 +24,7 @@ from lines import Lines
 START_TIMEOUT_SECONDS = 120
 LAST_LINES_SHOWN = 10
 # MiniStack reports an event that it cannot deliver, and an unknown service, only in its log.
-WORTH_SHOWING = re.compile(r" (?:WARNING|ERROR) \[\S+\] (.*(?:SQS|SNS|SERVICES:).*)")
+WORTH_SHOWING = re.compile(r" (?:WARNING|ERROR) \[\S+\] (.*(?:SQS|SNS|:sqs:|:sns:|SERVICES:).*)")
 
 
 def end_all() -> NoReturn:

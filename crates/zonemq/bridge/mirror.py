@@ -3,11 +3,12 @@
 So concurrent calls share a round, and no lock is held while a server is slow.
 """
 
+import collections
 import dataclasses
 import threading
 import time
 
-from clients import Clients, RefusedError, Scope, UnavailableError
+from clients import Clients, RefusedError, Scope, UnavailableError, is_offered
 from lines import Lines
 from shadows import Shadows
 from stacks import Stacks
@@ -20,6 +21,8 @@ BUSY_SECONDS = 0.1
 # Calls for other services go on if zonemq is unavailable for longer.
 OUTAGE_SECONDS = 3
 LONGEST_WAIT_SECONDS = 30
+# A refusal passes if it comes from a resource that a stack has removed during the round.
+ATTEMPTS = 10
 
 
 @dataclasses.dataclass
@@ -40,6 +43,7 @@ class Mirror:
         self._changed = threading.Condition()
         self._failing_since: float | None = None
         self._has_warned = False
+        self._refused: collections.deque[Scope] = collections.deque(maxlen=MAX_SCOPES)
         threading.Thread(target=self._run, daemon=True).start()
 
     def update(self, scope: Scope, of_all: bool) -> None:
@@ -97,7 +101,6 @@ class Mirror:
                 self._failing_since = None
                 pause = BUSY_SECONDS if work.copies else IDLE_SECONDS
             except (UnavailableError, RefusedError) as error:
-                # A refusal comes from a resource that a stack has removed during the round.
                 self._note_failure(began, error)
                 time.sleep(BUSY_SECONDS)
                 pause = 0
@@ -116,14 +119,32 @@ class Mirror:
             if scope not in self._scopes and len(self._scopes) >= MAX_SCOPES:
                 self._lines.warn(f"only {MAX_SCOPES} pairs of account and region can get events")
                 continue
-            shadows, stacks = self._scopes.setdefault(scope, self._new(scope))
-            if scope in work.copies and not stacks.copy():
+            if not self._catch_up(scope, copies=scope in work.copies):
                 left.copies.add(scope)
-            shadows.update()
-            stacks.forget_deleted()
         for done in work.waiting:
             done.set()
         return left
+
+    def _catch_up(self, scope: Scope, copies: bool) -> bool:
+        """Returns whether the scope is at rest. One that is refused must not hold up the others."""
+        shadows, stacks = self._scopes.setdefault(scope, self._new(scope))
+        for _ in range(ATTEMPTS):
+            try:
+                is_at_rest = not (copies and is_offered("cloudformation")) or stacks.copy()
+                if copies and is_offered("lambda"):
+                    shadows.disable_readers()
+                shadows.update()
+                stacks.forget_deleted()
+            except RefusedError as error:
+                why = str(error)
+            else:
+                return is_at_rest
+        if scope not in self._refused:
+            self._refused.append(scope)
+            self._lines.warn(f"account {scope.account} gets no events in {scope.region}: {why}")
+        if not shadows.queues and not shadows.topics:
+            del self._scopes[scope]
+        return True
 
     def _new(self, scope: Scope) -> tuple[Shadows, Stacks]:
         shadows = Shadows(scope, self._clients, self._lines)

@@ -35,6 +35,13 @@ class Head(NamedTuple):
     scope: Scope
     service: str | None
 
+    def resets_ministack(self) -> bool:
+        return (self.method, self.path) == ("POST", RESET_OF_MINISTACK)
+
+    def changes_the_mirror(self) -> bool:
+        is_mapping = self.service == "lambda" and "/event-source-mappings" in self.path
+        return self.service == "cloudformation" or is_mapping or self.resets_ministack()
+
 
 def parse(head: bytes, default: Scope) -> Head:
     text = head.decode("latin-1")
@@ -114,8 +121,8 @@ class Proxy:
             request = threading.Thread(target=copy, args=[client, ministack], daemon=True)
             request.start()
             try:
-                if head.service == "cloudformation":
-                    client.sendall(self._after_copy(ministack, head))
+                if head.changes_the_mirror():
+                    client.sendall(self._after_the_mirror(ministack, head))
                 else:
                     copy(ministack, client)
             finally:
@@ -123,12 +130,14 @@ class Proxy:
                     client.shutdown(socket.SHUT_RDWR)
                 request.join()
 
-    def _after_copy(self, ministack: socket.socket, head: Head) -> bytes:
+    def _after_the_mirror(self, ministack: socket.socket, head: Head) -> bytes:
         """A client that is told of a complete stack must find its queues."""
         with http.client.HTTPResponse(ministack, method=head.method) as answer:
             answer.begin()
             body = answer.read()
-        if not self._mirror.copy_stacks(head.scope):
+        # A round during MiniStack's reset has made shadows that are gone now.
+        mirror = self._mirror
+        if not (mirror.reset() if head.resets_ministack() else mirror.copy_stacks(head.scope)):
             return UNAVAILABLE
         # As in zonemq's own responses, a queue URL begins with the address that was called.
         of_queue = rf"http://localhost:{os.environ['GATEWAY_PORT']}(?=/\d{{12}}/)"

@@ -46,6 +46,19 @@ class Shadows:
             self.ministack.call("sns", "create_topic", Name=arn.rsplit(":", 1)[1], Tags=tags)
             self.forward_topic(arn)
 
+    def disable_readers(self) -> None:
+        """A function would take events out of a shadow, and get no other message of its queue."""
+        listed = self.ministack.pages("lambda", "list_event_source_mappings", "EventSourceMappings")
+        for mapping in list(listed):
+            queue = mapping.get("EventSourceArn", "")
+            if ":sqs:" in queue and mapping["State"] == "Enabled":
+                change = {"UUID": mapping["UUID"], "Enabled": False}
+                self.ministack.call("lambda", "update_event_source_mapping", **change)
+                self.lines.warn(
+                    f"the event source mapping of {queue} is disabled, because MiniStack cannot "
+                    "read zonemq's queues. Let zonemq call the function: see docs/functions.md"
+                )
+
     def forward_queue(self, name: str) -> None:
         """A running long poll does not notice that a stack has replaced its queue."""
         self.forget_queue(name)

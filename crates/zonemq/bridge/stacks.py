@@ -74,6 +74,10 @@ class Stacks:
         self._zonemq, self._ministack = shadows.zonemq.call, shadows.ministack.call
         self._queues: dict[str, Resource] = {}
         self._topics: dict[str, Resource] = {}
+        # Names of queues and ARNs of topics that existed before their stack, and so outlast it.
+        self._adopted: set[str] = set()
+        # The policies that stacks have given to shadows, by the same keys.
+        self._policies: dict[str, str] = {}
         # By their ARNs in MiniStack, each with its ARN in zonemq unless that has refused it.
         self._subscriptions: dict[str, tuple[Resource, str | None]] = {}
 
@@ -92,6 +96,9 @@ class Stacks:
         """A queue or topic that a client has deleted belongs to its stack no more."""
         self._queues = {it: self._queues[it] for it in self._queues.keys() & self._shadows.queues}
         self._topics = {it: self._topics[it] for it in self._topics.keys() & self._shadows.topics}
+        existing = self._shadows.queues.keys() | self._shadows.topics
+        self._adopted &= existing
+        self._policies = {it: self._policies[it] for it in self._policies.keys() & existing}
 
     @contextlib.contextmanager
     def _reporting(self, what: str) -> Iterator[None]:
@@ -112,6 +119,7 @@ class Stacks:
         for name, queue in changed.items():
             self._change_queue(name, self._queues.get(name, NOTHING), queue)
             if name not in self._queues:
+                self._adopted |= self._shadows.queues.keys() & {name}
                 self._shadows.forward_queue(name)
             self._queues[name] = queue
         for name, queue in wanted.items():
@@ -119,19 +127,25 @@ class Stacks:
                 url, attributes = self._scope.queue_url(name), {"DelaySeconds": NO_DELAY}
                 self._ministack("sqs", "set_queue_attributes", QueueUrl=url, Attributes=attributes)
         for name in self._shadows.queues.keys() - present:
-            if name in self._queues:
+            if name in self._queues and name not in self._adopted:
                 with contextlib.suppress(RefusedError):
                     self._zonemq("sqs", "delete_queue", QueueUrl=self._scope.queue_url(name))
+            self._queues.pop(name, None)
             self._shadows.forget_queue(name)
 
     def _read_queue(self, name: str) -> Resource | None:
         """`None` for a shadow."""
         url = self._scope.queue_url(name)
         tags = self._ministack("sqs", "list_queue_tags", QueueUrl=url).get("Tags", {})
-        if SHADOW_TAG in tags:
-            return None
         found = self._ministack("sqs", "get_queue_attributes", QueueUrl=url, AttributeNames=["All"])
         attributes = found["Attributes"]
+        if SHADOW_TAG in tags:
+            if (policy := attributes.get("Policy", "")) != self._policies.get(name, ""):
+                with self._reporting(f"the policy of the queue {name}"):
+                    change = {"Policy": policy}
+                    self._zonemq("sqs", "set_queue_attributes", QueueUrl=url, Attributes=change)
+                self._policies[name] = policy
+            return None
         if attributes["DelaySeconds"] == NO_DELAY:
             before = self._queues.get(name, NOTHING).attributes
             attributes["DelaySeconds"] = before.get("DelaySeconds", "0")
@@ -173,24 +187,35 @@ class Stacks:
         for arn in present:
             listed = self._ministack("sns", "list_tags_for_resource", ResourceArn=arn)["Tags"]
             tags = {it["Key"]: it.get("Value", "") for it in listed}
-            if SHADOW_TAG in tags:
-                continue
             attributes = self._ministack("sns", "get_topic_attributes", TopicArn=arn)["Attributes"]
             # MiniStack's own defaults.
             if "__default_policy_ID" in attributes.get("Policy", ""):
                 del attributes["Policy"]
+            if SHADOW_TAG in tags:
+                self._copy_policy_of_topic(arn, attributes.get("Policy", ""))
+                continue
             if attributes.get("DisplayName") == arn.rsplit(":", 1)[1]:
                 del attributes["DisplayName"]
             topic = resource(attributes, TOPIC_ATTRIBUTES, tags)
             if topic != self._topics.get(arn):
                 with self._reporting(f"the topic {arn}"):
                     self._apply_topic(arn, self._topics.get(arn), topic)
+                if arn not in self._topics:
+                    self._adopted |= self._shadows.topics & {arn}
                 self._shadows.forward_topic(arn)
                 self._topics[arn] = topic
         for arn in self._shadows.topics - present:
-            if arn in self._topics:
+            if arn in self._topics and arn not in self._adopted:
                 self._zonemq("sns", "delete_topic", TopicArn=arn)
+            self._topics.pop(arn, None)
             self._shadows.topics.remove(arn)
+
+    def _copy_policy_of_topic(self, arn: str, policy: str) -> None:
+        if policy != self._policies.get(arn, ""):
+            with self._reporting(f"the policy of the topic {arn}"):
+                change = {"AttributeName": "Policy", "AttributeValue": policy}
+                self._zonemq("sns", "set_topic_attributes", TopicArn=arn, **change)
+            self._policies[arn] = policy
 
     def _apply_topic(self, arn: str, old: Resource | None, new: Resource) -> None:
         if old is None and arn not in self._shadows.zonemq.topic_arns():
@@ -210,8 +235,13 @@ class Stacks:
 
     def _copy_subscriptions(self) -> None:
         """Clients subscribe in zonemq, so those in MiniStack are the bridge's or of stacks."""
-        listed = self._shadows.ministack.pages("sns", "list_subscriptions", "Subscriptions")
+        listed = list(self._shadows.ministack.pages("sns", "list_subscriptions", "Subscriptions"))
         own = self._scope.queue_arn(TOPICS_QUEUE)
+        # A second stack that names a topic replaces it, without the subscription of the bridge.
+        for arn in self._shadows.topics - {
+            it["TopicArn"] for it in listed if it["Endpoint"] == own
+        }:
+            self._shadows.forward_topic(arn)
         present = {it["SubscriptionArn"]: it for it in listed if it["Endpoint"] != own}
         # First, because a replacement can have the same topic and endpoint.
         for arn in self._subscriptions.keys() - present:

@@ -62,9 +62,10 @@ async fn reset(
         node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
         // While no queue exists, so that no earlier event reaches a new one.
-        if let Some(bridge) = Forwarding::of_bridge(&node) {
-            bridge.ask(Method::POST, RESET_OF_BRIDGE).await?;
-        }
+        let of_bridge = match Forwarding::of_bridge(&node) {
+            Some(bridge) => bridge.ask(Method::POST, RESET_OF_BRIDGE).await,
+            None => Ok(None),
+        };
         if let Some(chaos) = node.config.chaos() {
             chaos.reset();
         }
@@ -73,7 +74,7 @@ async fn reset(
                 .await
                 .map_err(|why| why.to_string())?;
         }
-        Ok::<_, String>(deleted)
+        of_bridge.map(|_| deleted)
     };
     match resetting.await {
         Ok((queues, topics)) => {

@@ -85,24 +85,19 @@ impl TargetWatch {
         (request, Some(TargetWatch { resource, body }))
     }
 
-    /// The bridge carries events to queues, but no messages out of them.
+    /// The bridge carries events to queues, but no messages out of them. It warns of event source mappings itself.
     pub(super) fn warning_of_bridge(&self) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let source = match resource {
-            "a function" | "a pipe" => {
+            "a pipe" => {
                 let input: Value = serde_json::from_slice(&body).ok()?;
-                target_in(
-                    input["EventSourceArn"]
-                        .as_str()
-                        .or(input["Source"].as_str())?,
-                )?
+                target_in(input["Source"].as_str()?)?
             }
             "a stack" => {
                 let (_, template) =
                     form_urlencoded::parse(&body).find(|(name, _)| name == "TemplateBody")?;
-                let readers = ["AWS::Lambda::EventSourceMapping", "AWS::Pipes::Pipe"];
-                let reader = readers.into_iter().find(|it| template.contains(it))?;
-                target_in(&template).map(|_| format!("a queue with {reader}"))?
+                target_in(&template).filter(|_| template.contains("AWS::Pipes::Pipe"))?;
+                "a queue with AWS::Pipes::Pipe".to_owned()
             }
             _ => return None,
         };
