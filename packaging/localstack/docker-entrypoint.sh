@@ -29,7 +29,7 @@ case " $*" in
 esac
 
 [ -z "$zonemq_region" ] || export ZONEMQ_REGION="${ZONEMQ_REGION:-$zonemq_region}"
-if [ -z "$AWS_DEFAULT_REGION" ] && [ "${DEFAULT_REGION:-us-east-1}" != us-east-1 ]; then
+if [ -z "$AWS_DEFAULT_REGION" ] && [ "${DEFAULT_REGION:-us-east-1}" != us-east-1 ] && [ "$ZONEMQ_REGION" = "$DEFAULT_REGION" ]; then
     echo "zonemq: the region is $DEFAULT_REGION, from DEFAULT_REGION. Current versions of LocalStack ignore this variable:" \
         "remove it if your application looks for its queues in us-east-1" >&2
 fi

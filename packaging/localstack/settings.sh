@@ -7,7 +7,7 @@ case $zonemq_port in
 *:*[0-9]) zonemq_port=${zonemq_port##*:} ;;
 *) zonemq_port=${EDGE_PORT:-4566} ;;
 esac
-zonemq_region=${AWS_DEFAULT_REGION:-${DEFAULT_REGION:-$ZONEMQ_REGION}}
+zonemq_region=${AWS_DEFAULT_REGION:-${ZONEMQ_REGION:-$DEFAULT_REGION}}
 zonemq_aws_config=${AWS_CONFIG_FILE:-$HOME/.aws/config}
 
 # Without an endpoint, or with a profile that ignores it, clients would call AWS.

@@ -67,6 +67,8 @@ pub(crate) enum Mistake {
     Undelivered(Arc<TopicKey>, SubscriptionId, String),
     /// An HTTP endpoint of a topic is not called, for this reason.
     NotCalled(Arc<TopicKey>, String),
+    /// An HTTP endpoint of a topic has not taken a confirmation, as this sentence says.
+    NotNotified(Arc<TopicKey>, String),
     /// A message is dropped on its way back from this queue in another group.
     NotReturned(Arc<QueueKey>),
     /// Any other one, as a whole sentence.
@@ -210,9 +212,10 @@ impl Mistakes {
                 state.drops.admit(&mistake)
             }
             _ if !self.gives_hints => return,
-            Mistake::Missing(_) | Mistake::NotCalled(..) | Mistake::Other(_) => {
-                state.requests.admit(&mistake)
-            }
+            Mistake::Missing(_)
+            | Mistake::NotCalled(..)
+            | Mistake::NotNotified(..)
+            | Mistake::Other(_) => state.requests.admit(&mistake),
             Mistake::Lookup(named) => {
                 let may_get_line =
                     state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;

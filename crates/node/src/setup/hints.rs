@@ -102,6 +102,7 @@ fn describe(mistake: &Mistake, operation: &str, has_near_match: bool) -> String 
             "an HTTP endpoint of the topic {} is not called: {why}",
             topic.name
         ),
+        Mistake::NotNotified(topic, sentence) => format!("topic {}: {sentence}", topic.name),
         Mistake::NotReturned(queue) => format!(
             "a message is dropped: the queue {} has not taken it, and its source was purged or deleted meanwhile",
             Named::queue(queue).name

@@ -1,7 +1,7 @@
 //! Resolves the URL of an HTTP endpoint, and checks whether this node may connect to it. Subscribers choose the URL, and
 //! could otherwise make the node send requests to any address that it reaches.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use axum::http::header::{AUTHORIZATION, HOST, HeaderValue};
 use axum::http::{HeaderMap, Request, Uri};
@@ -95,7 +95,8 @@ impl Server {
         }
     }
 
-    /// The address of this node as the server can reach it, if they are on different machines.
+    /// The address of this node as the server can reach it, if they are on different machines. A container's host often
+    /// cannot reach it, and has the published port instead.
     pub(super) fn address_of_node(&self, node: &WebhookContext) -> Option<SocketAddr> {
         let (Host::Ip(ip), listens_at) = (&self.address.host, node.config.api) else {
             return None;
@@ -106,7 +107,9 @@ impl Server {
             .source_address(SocketAddr::new(*ip, self.address.port))?;
         let is_served = listens_at.ip() == own
             || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
-        (is_served && own != *ip && !own.is_loopback())
+        // The usual addresses of the host: the gateway of a bridge, and those of Docker Desktop and of slirp4netns.
+        let is_host = matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [.., 1] | [192, 168, 65, _] | [10, 0, 2, 2]));
+        (is_served && !is_host && own != *ip && !own.is_loopback())
             .then(|| SocketAddr::new(own, listens_at.port()))
     }
 

@@ -231,7 +231,11 @@ impl Worker {
                 return;
             };
             self.log_failure(server, what, &why);
-            match policy.delay_after(tries) {
+            let (delay, url) = (policy.delay_after(tries), without_password(&server.url));
+            let next = delay.map_or("That was the last try", |_| "It is tried again");
+            let hint = format!("{url} {what}: {why}. {next}");
+            (self.service.mistakes).note(Mistake::NotNotified(self.topic.clone(), hint));
+            match delay {
                 Some(delay) => sleep(delay).await,
                 None => return,
             }

@@ -69,8 +69,10 @@ fn list(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()>
     paths.sort();
     let (mut folders, here): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
     files.extend(here);
-    // The stages of LocalStack are boot, start, ready and shutdown.
-    for last in folders.extract_if(.., |it| it.ends_with("shutdown.d")) {
+    // The stages of LocalStack are boot, start, ready and shutdown. floci calls the last one stop.
+    for last in folders.extract_if(.., |it| {
+        it.ends_with("shutdown.d") || it.ends_with("stop.d")
+    }) {
         print_error!(
             "{} is not run: init scripts run only at the start",
             last.display()
@@ -257,6 +259,7 @@ mod tests {
             "ready.d/d.sh",
             "start.d/e.sh",
             "shutdown.d/f.sh",
+            "stop.d/g.sh",
         ] {
             let file = folder.path().join(file);
             fs::create_dir_all(file.parent().expect("a parent")).expect("writable");

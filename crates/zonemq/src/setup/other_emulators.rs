@@ -48,8 +48,14 @@ pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<
         folders
             .filter(|it| has_files(it) && !is_run(it))
             .map(|folder| {
+                // The folder of floci has one for each stage.
+                let stage = if folder.starts_with("/etc/floci") {
+                    ""
+                } else {
+                    "/ready.d"
+                };
                 let place = scripts.map_or(
-                    "/etc/localstack/init/ready.d of the image zonemq-localstack".to_owned(),
+                    format!("/etc/localstack/init{stage} of the image zonemq-localstack"),
                     |it| it.display().to_string(),
                 );
                 format!(

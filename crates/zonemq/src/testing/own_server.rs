@@ -62,11 +62,15 @@ fn command_lines() -> Vec<Vec<String>> {
 /// The address of the first server among these processes. `listen` is the value of `ZONEMQ_LISTEN`.
 fn address(processes: &[Vec<String>], listen: Option<&str>) -> Option<SocketAddr> {
     let mut address = processes.iter().find_map(|words| {
-        let [program, command, options @ ..] = &words[..] else {
+        // An emulator of another processor puts itself before the program, and may name that twice.
+        let program = words
+            .iter()
+            .take(3)
+            .rposition(|it| it.ends_with("zonemq"))?;
+        let [command, options @ ..] = &words[program + 1..] else {
             return None;
         };
         match command.as_str() {
-            _ if !program.ends_with("zonemq") => None,
             "test" => {
                 let port =
                     value_of("--port", options).map_or(Some(DEFAULT_PORT), |it| it.parse().ok());
@@ -118,6 +122,10 @@ mod tests {
             (
                 "tini -- zonemq test;zonemq test --port 4566",
                 Some("127.0.0.1:4566"),
+            ),
+            (
+                "qemu-x86_64 /bin/zonemq zonemq test",
+                Some("127.0.0.1:9324"),
             ),
             ("zonemq test", Some("127.0.0.1:9324")),
             (

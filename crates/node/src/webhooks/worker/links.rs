@@ -6,13 +6,18 @@ use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_sqs::shared::Links;
 
 use super::Worker;
+use crate::config::ClientTls;
 use crate::http::origin_check::is_this_machine;
 use crate::webhooks::server_address::Server;
 
 impl Worker {
     /// The links for this endpoint. Its name may not resolve before its container has started, so only a success is kept.
     pub(super) async fn links(&self, endpoint: &HttpEndpoint) -> &Links {
+        // A proxy that ends TLS is not at the node's address.
+        let is_behind_proxy = self.links.endpoint.starts_with("https:")
+            && matches!(self.node.config.tls, ClientTls::Off);
         if self.node.config.public_url.is_some()
+            || is_behind_proxy
             || !leads_astray(&self.links.endpoint, &endpoint.url)
         {
             return &self.links;
