@@ -84,6 +84,7 @@ mod tls;
 
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
+pub use cluster_query::names::is_near_match;
 pub use cluster_query::peer::json_request;
 pub use config::{
     Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, OtherServices,

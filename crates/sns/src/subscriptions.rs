@@ -114,8 +114,14 @@ fn endpoint(
         "email" if caller.is_for_tests => email(EmailProtocol::Text, wanted, topic),
         "email-json" if caller.is_for_tests => email(EmailProtocol::Json, wanted, topic),
         known @ ("email" | "email-json" | "sms" | "application" | "lambda" | "firehose") => {
+            let advice = match known {
+                "lambda" => {
+                    ". To call a function, name the topic under [functions] in the file of --queues"
+                }
+                _ => "",
+            };
             refuse(format!(
-                "Protocol Reason: {known} is not supported, only queues (sqs) and HTTP endpoints (http, https)"
+                "Protocol Reason: {known} is not supported, only queues (sqs) and HTTP endpoints (http, https){advice}"
             ))
         }
         other => refuse(format!(

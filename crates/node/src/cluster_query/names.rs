@@ -94,6 +94,11 @@ fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named>
     rated.min().map(|(.., nearest)| nearest)
 }
 
+/// Whether one of two different names of queues may be a misspelling of the other.
+pub fn is_near_match(one: &str, other: &str) -> bool {
+    one != other && typos(&letters(one), &letters(other)).is_some()
+}
+
 /// A name without its case, its punctuation and the suffix of FIFO queues.
 fn letters(name: &str) -> String {
     name.trim_end_matches(".fifo")

@@ -93,7 +93,18 @@ pub(crate) async fn queue_named(
             Err(Refusal::unavailable(why))
         }
         0 => {
-            let advice = names::advice(router, &Named::queue(&preferred)).await;
+            let queue = Named::queue(&preferred);
+            let topic = Named {
+                kind: "topic",
+                ..queue.clone()
+            };
+            if names::nearest(router, &topic, None).await == Some(topic) {
+                return Err(Refusal::not_found(format!(
+                    "there is no queue {name} on this node, but a topic, which keeps no messages: name a queue that \
+                     is subscribed to it"
+                )));
+            }
+            let advice = names::advice(router, &queue).await;
             let advice = advice.map(|it| format!(". {it}")).unwrap_or_default();
             Err(Refusal::not_found(format!(
                 "there is no queue {name} on this node{advice}"

@@ -1,12 +1,18 @@
 //! Queues and topics as a file describes them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use serde::Deserialize;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use zonemq_node::is_http_endpoint;
+use zonemq_node::{is_http_endpoint, is_near_match};
 
 use super::functions::Functions;
+
+/// Each name is compared with each other, so a file with more pairs gets no warnings about them.
+const MAX_COMPARED_NAMES: usize = 1_000_000;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
@@ -68,8 +74,37 @@ pub(super) struct Topic {
     attributes: BTreeMap<String, Value>,
     /// The names of queues and the URLs of HTTP endpoints that receive its messages. If the file does not describe a
     /// queue, it is created with default attributes.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "table_or_list")]
     pub(super) subscribers: BTreeMap<String, Subscriber>,
+}
+
+/// Subscribers with their settings, or a list of those that need none.
+fn table_or_list<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<String, Subscriber>, D::Error> {
+    struct Subscribers;
+
+    impl<'de> Visitor<'de> for Subscribers {
+        type Value = BTreeMap<String, Subscriber>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str(
+                r#"a list such as ["billing"], or a table such as { billing = { raw = true } }"#,
+            )
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, table: A) -> Result<Self::Value, A::Error> {
+            BTreeMap::deserialize(MapAccessDeserializer::new(table))
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
+            let names = Vec::<String>::deserialize(SeqAccessDeserializer::new(list))?;
+            let each = names.into_iter().map(|it| (it, Subscriber::default()));
+            Ok(each.collect())
+        }
+    }
+
+    deserializer.deserialize_any(Subscribers)
 }
 
 /// The subscription of a queue or an HTTP endpoint.
@@ -118,10 +153,35 @@ impl Contents {
         let subscribers = self.topics.values().flat_map(|it| it.subscribers.keys());
         let subscribers = subscribers.filter(|it| !is_http_endpoint(it));
         let mentioned: BTreeSet<String> = letters.chain(subscribers).cloned().collect();
+        let all = mentioned.iter().chain(self.functions.queues());
+        self.warnings.extend(self.near_matches(&all.collect()));
         for name in mentioned {
             self.queues.entry(name).or_default();
         }
         self
+    }
+
+    /// A warning for each of these names that has no entry of its own, and nearly matches another name.
+    fn near_matches(&self, mentioned: &BTreeSet<&String>) -> Vec<String> {
+        let mut known: Vec<&String> = self.queues.keys().collect();
+        let mut warnings = Vec::new();
+        if mentioned.len() * (known.len() + mentioned.len()) > MAX_COMPARED_NAMES {
+            return warnings;
+        }
+        for name in mentioned
+            .iter()
+            .filter(|it| !self.queues.contains_key(**it))
+        {
+            let near = known.iter().filter(|it| is_near_match(name, it));
+            if let Some(other) = near.min_by_key(|it| !it.eq_ignore_ascii_case(name)) {
+                warnings.push(format!(
+                    "the queue file names both {name} and {other}, which are two queues. If that is no typo, add \
+                     [queues.\"{name}\"]"
+                ));
+            }
+            known.push(name);
+        }
+        warnings
     }
 }
 
@@ -214,5 +274,24 @@ mod tests {
             mistake.what.contains("attributes"),
             "it says what there is: {mistake:?}"
         );
+    }
+
+    #[test]
+    fn name_without_an_entry_gets_a_warning_if_it_nearly_matches_another() {
+        let text = "queues = { billing = {}, orders = {}, order = {}, shard-1 = {} }\n\
+             topics.events.subscribers = ['biling', 'order', 'shard-2', 'orders-dlq']\n\
+             functions.f = { url = 'http://localhost/', queue = 'ORDERS' }";
+        let contents = Contents::from_toml(text).unwrap().with_mentioned_queues();
+        let pairs: Vec<&str> = (contents.warnings.iter())
+            .filter_map(|it| it.split("both ").nth(1)?.split(',').next())
+            .collect();
+        assert_eq!(pairs, ["ORDERS and orders", "biling and billing"]);
+    }
+
+    #[test]
+    fn list_of_subscribers_means_subscribers_without_settings() {
+        let [list, table] = ["['a', 'b']", "{ a = {}, b = {} }"]
+            .map(|it| Contents::from_toml(&format!("topics.t.subscribers = {it}")).unwrap());
+        assert_eq!(list, table);
     }
 }

@@ -44,10 +44,15 @@ impl Functions {
         self.0.is_empty()
     }
 
-    /// The mapping of each function, with the name that begins its lines. Reading the file has checked all of them.
-    pub(crate) fn mappings(&self) -> Vec<(String, Mapping)> {
+    /// The queues that functions name.
+    pub(super) fn queues(&self) -> impl Iterator<Item = &String> {
+        self.0.values().filter_map(|it| it.queue.as_ref())
+    }
+
+    /// The mapping of each function, with its name. Reading the file has checked all of them.
+    pub(crate) fn mappings(&self) -> Vec<(Option<String>, Mapping)> {
         let each = self.0.iter();
-        each.filter_map(|(name, it)| Some((format!("function {name}"), it.mapping(name).ok()?)))
+        each.filter_map(|(name, it)| Some((Some(name.clone()), it.mapping(name).ok()?)))
             .collect()
     }
 }
@@ -106,7 +111,7 @@ impl Function {
 impl Contents {
     /// Adds the queues that only functions name, with default attributes.
     pub(super) fn add_queues_of_functions(&mut self) {
-        for queue in self.functions.0.values().filter_map(|it| it.queue.clone()) {
+        for queue in self.functions.queues().cloned() {
             self.queues.entry(queue).or_default();
         }
     }
