@@ -147,7 +147,8 @@ describe("console", () => {
     const life = await page.locator("#life li span").allTextContents();
     assert.deepEqual(life, ["Sent to traced, and committed", "Received, delivery 1, and hidden for 30 s", "Deleted"]);
     // Its send is played on the stage.
-    await page.locator("#life").getByRole("link", { name: "Replay" }).first().click();
+    await page.getByText("On each node").click();
+    await page.getByRole("link", { name: "Replay what the nodes did" }).click();
     await page.locator("#replay svg").waitFor();
     await close(page);
   });

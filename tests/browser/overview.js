@@ -54,4 +54,31 @@ describe("overview", () => {
     assert.deepEqual((await shipping.locator("td").allTextContents()).slice(2, 5), ["1", "1", "0"]);
     await cluster.close(page);
   });
+
+  test("a queue shows what feeds it and what it feeds, and a failing function comes first", async () => {
+    await cluster.withDeadLetters("mail", []);
+    const page = await cluster.open("");
+    const failing = "KeyError: <img src=x>";
+    const functions = [
+      { name: "greet", queue_arn: "arn:aws:sqs:us-east-1:000000000000:mail", failing },
+    ];
+    const posted = await fetch(cluster.address("/admin/functions", 1), {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ functions }),
+    });
+    assert.equal(posted.status, 204);
+    await page
+      .locator("#flows tbody tr")
+      .first()
+      .getByText(`Its last call failed: ${failing}`)
+      .waitFor();
+    for (const links of ["to function greet · dead letters to mail-dlq", "dead letters of mail"])
+      await page.getByText(links, { exact: true }).waitFor();
+    await page
+      .locator("#flows tr", { hasText: /^shipping/ })
+      .getByText("from topic order-events")
+      .waitFor();
+    await cluster.close(page);
+  });
 });

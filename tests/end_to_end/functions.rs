@@ -1,6 +1,8 @@
 //! `zonemq trigger` and the functions of a queue file get every message, and delete only what has succeeded. A queue file
 //! also subscribes HTTP endpoints.
 
+mod stories;
+
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::process::Stdio;

@@ -8,7 +8,7 @@ use zonemq_tests::wait::until_seen;
 
 #[test]
 fn with_prints_a_misspelt_name_once_unless_hints_are_off() {
-    let script = "$0 send orders m --create; for name in ordres ordres unrelated; do $0 send $name m; done 2>&1";
+    let script = "$0 send orders m --create; for name in ordres ordres unrelated; do $0 send $name m; done 2>&1; true";
     let hint =
         "zonemq: GetQueueUrl failed: the queue ordres does not exist. Did you mean orders?\n";
     for (hints, expected) in [(None, hint), (Some(("ZONEMQ_HINTS", "off")), "")] {
@@ -112,6 +112,11 @@ async fn each_copy_of_a_publish_is_counted_explained_and_traced() {
         }
         let trace = cluster.stdout(&["trace", id.trim()]);
         assert!(trace.contains("got a copy: audit."), "{trace}");
+        assert!(
+            trace.contains("not delivered to biling: the queue"),
+            "{trace}"
+        );
+        assert_usage_error(&cluster.zonemq(&["peek", "events"]), "but a topic");
         names_are_corrected(&cluster, &topic).await;
 
         api.sns("DeleteTopic", &[("TopicArn", &topic)]).await;

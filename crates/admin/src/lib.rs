@@ -2,6 +2,7 @@
 //! and the predicted impact of faults. The server, the console and the command line share all of it.
 
 pub mod diagnosis;
+pub mod functions;
 pub mod memory;
 pub mod messages;
 pub mod prediction;

@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimelineEvent {
     pub at_millis: u64,
-    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `copied` for each subscriber of a published message.
+    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed` for a call of a function; `published`, and
+    /// then `copied`, `queued` or `not_copied` for each subscriber.
     pub event: String,
-    /// The queue that held the message.
+    /// The queue that held the message, or that of the subscriber. Empty for `published`.
     pub queue: String,
     /// The event in a sentence.
     pub says: String,
@@ -23,6 +24,23 @@ pub struct TimelineEvent {
 }
 
 impl TimelineEvent {
+    /// The `event` of a publish.
+    pub const PUBLISHED: &str = "published";
+    /// The `event` of a failed call of a function.
+    pub const FAILED: &str = "failed";
+
+    /// The events of all nodes in order, each node's in the order in which it has told them. `held` has the time and the
+    /// queue of the send, if a queue holds the message.
+    pub fn merged(mut life: Vec<TimelineEvent>, held: Option<(u64, &str)>) -> Vec<TimelineEvent> {
+        // A message that was moved back begins with this move.
+        let has_beginning = |it: &TimelineEvent| it.event == "sent" || it.other_id.is_some();
+        if !life.iter().any(has_beginning) {
+            life.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
+        }
+        life.sort_by_key(|it| (it.at_millis, it.event != TimelineEvent::PUBLISHED));
+        life
+    }
+
     /// The beginning of a message that was sent before its events were recorded.
     pub fn sent(at_millis: u64, queue: &str) -> TimelineEvent {
         TimelineEvent {
@@ -33,6 +51,30 @@ impl TimelineEvent {
             other_id: None,
         }
     }
+}
+
+/// The messages of a topic that subscribers have not got, among those whose events one node still has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undelivered {
+    pub topic: String,
+    /// All of its messages.
+    pub published: u64,
+    /// Those that no subscriber took.
+    pub untaken: u64,
+    /// The id of the last of these.
+    pub last_untaken: Option<String>,
+    /// For that message, a sentence for each subscriber.
+    pub why_untaken: Vec<String>,
+    /// Those that have missed any, by name.
+    pub subscribers: BTreeMap<String, MissedCopies>,
+}
+
+/// The messages that one subscriber has not got.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissedCopies {
+    pub count: u64,
+    /// The sentence for the last one.
+    pub last: String,
 }
 
 /// The oldest messages of a queue, as applied on this node.

@@ -1,7 +1,6 @@
 // One message, at the side of its queue: its content, what can be done with it, and its history.
 
 import { attempt, button, copyButton, drawFacts, sureButton } from "./controls.js";
-import { sentence } from "./diagnosis.js";
 import { byId, element, keep, say, visible } from "./elements.js";
 import { askToEdit, deleteMessages, redriveMessages } from "./message_actions.js";
 import { lookAgain, stateOf } from "./messages.js";
@@ -78,34 +77,41 @@ function drawContent(now) {
   });
 }
 
+const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
 function drawLife(life, now, group) {
   const make = (event) =>
     element(
       "li",
       {},
-      element("span", {}, sentence(event.says).slice(0, -1)),
+      element(
+        "span",
+        { class: event.event === "failed" ? "bad" : "" },
+        visible(capitalized(event.says)),
+      ),
       element("time", { class: "quiet" }, clock(event.at_millis)),
       element(
         "a",
         { href: `#message=${event.other_id}`, hidden: event.other_id === undefined },
         "Follow",
       ),
-      element("a", {}, "Replay"),
     );
   keep(
     byId("life"),
     life,
     (event) => `${event.at_millis} ${event.says}`,
     make,
-    (item, { at_millis: at, queue: name }) => {
-      // Only the group of the queue that holds it now is known.
-      const isKnown = group !== undefined && (group === 0 || name === holder);
-      Object.assign(item.lastElementChild, {
-        hidden: !isKnown || now - at > REPLAY_MILLIS,
-        href: `#replay=${at}&group=${group}`,
-      });
-    },
+    () => {},
   );
+  // Only the group of the queue that holds it now is known.
+  const first = life.find(
+    ({ at_millis: at, queue: name }) =>
+      group !== undefined && (group === 0 || name === holder) && now - at <= REPLAY_MILLIS,
+  );
+  Object.assign(byId("life-replay"), {
+    hidden: first === undefined,
+    href: `#replay=${first?.at_millis}&group=${group}`,
+  });
 }
 
 function onNode({ id: node, zone, why, trace }) {
@@ -140,7 +146,7 @@ function whereabouts(traces, { life, nodes }) {
   if (traces.length < nodes.length) return [`It is in no queue on the nodes that respond.${way}`];
   return [
     life.length > 0 || way !== ""
-      ? `No queue holds it any more.${way}`
+      ? `No queue holds it${life[0]?.event === "published" ? "" : " any more"}.${way}`
       : "No queue holds it, and nothing is known of it.",
   ];
 }
@@ -172,6 +178,7 @@ function show(found) {
 function clear() {
   [message, holder] = [null, null];
   for (const part of ["found", "life", "life-reach", "holders"]) byId(part).replaceChildren();
+  byId("life-replay").hidden = true;
   drawContent();
 }
 

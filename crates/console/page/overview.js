@@ -1,8 +1,9 @@
-// The first screen: what flows through all queues and topics. Those that need attention come first.
+// The first screen: what flows through all queues and topics, and what feeds what. Those that need attention come first.
 
 import { own } from "./cluster.js";
 import { drawDiagnosis, isOut, sentence, severity } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
+import { queueOfArn } from "./publish.js";
 import { linkTo } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { duration, rate } from "./times.js";
@@ -10,16 +11,20 @@ import { duration, rate } from "./times.js";
 const LOOK_MILLIS = 1000;
 const TYPING_MILLIS = 150;
 const PAGE = 50;
+const MOST_NAMES = 3;
+// Reasons that only repeat a figure of their row.
+const REPEATS_A_FIGURE = /^(\d+ in flight|just arrived|[\d.]+ are deleted per second)$/;
 // The classes of a state, in the order of the rows. Queues without a consumer are normal during development.
 const LOOKS = ["bad", "warn", "quiet"];
 const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
 
 /**
  * @typedef {object} Flow A row of the table.
- * @property {Record<string, any>} of The report of the queue or topic.
+ * @property {Record<string, any>} of The report of the queue, topic or function.
  * @property {string} kind Empty for a queue.
  * @property {string} link
  * @property {string[]} figures Empty where one does not apply.
+ * @property {string[]} links What feeds it, and what it feeds.
  * @property {string} state
  * @property {string} look
  */
@@ -33,8 +38,34 @@ const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" :
 /** @param {string} figure */
 const isNothing = (figure) => figure === "" || figure === "0";
 
-/** @type {(queue: Record<string, any>) => Flow} */
-function ofQueue(queue) {
+/** @type {(words: string, names: string[]) => string[]} One phrase, or none without names. */
+function phrase(words, names) {
+  const more = names.length > MOST_NAMES ? ` and ${count(names.length - MOST_NAMES)} more` : "";
+  return names.length === 0 ? [] : [`${words} ${names.slice(0, MOST_NAMES).join(", ")}${more}`];
+}
+
+/** @type {(queue: Record<string, any>, feeders: Map<string, string[]>, functions: Record<string, any>[]) => string[]} */
+function linksOfQueue(queue, feeders, functions) {
+  const called = functions.filter((it) => it.queue_arn === queue.arn).map((it) => it.name);
+  return [
+    ...phrase("from topic", feeders.get(queue.arn) ?? []),
+    ...phrase("dead letters of", queue.dead_letter_sources),
+    ...phrase("to function", called),
+    ...phrase("dead letters to", queue.dead_letter_queue ? [queue.dead_letter_queue] : []),
+  ];
+}
+
+/** @type {(topics: Record<string, any>[]) => Map<string, string[]>} Names of topics by the ARN of a subscribed queue. */
+function feedersOf(topics) {
+  const feeders = new Map();
+  for (const { name, subscribers } of topics)
+    for (const { queue_arn: arn } of subscribers)
+      if (arn !== undefined) feeders.set(arn, [...(feeders.get(arn) ?? []), name]);
+  return feeders;
+}
+
+/** @type {(queue: Record<string, any>, links: string[]) => Flow} */
+function ofQueue(queue, links) {
   const { condition, in_flight: inFlight, oldest_age_seconds: age } = queue;
   const isHeld =
     condition === null && queue.visible === 0 && inFlight > 0 && queue.deleted_per_second === 0;
@@ -50,9 +81,13 @@ function ofQueue(queue) {
       atLeast + count(inFlight),
       age === null ? "" : duration(age),
     ],
+    links,
     state: isHeld
       ? "received, but not deleted yet"
-      : queue.reason.replace(/^locked/, "message groups are locked"),
+      : queue.reason
+          .replace(REPEATS_A_FIGURE, "")
+          .replace(/^dead letters of .*/, "dead letters")
+          .replace(/^locked/, "message groups are locked"),
     look: condition === null ? "quiet" : (LOOK_OF_CONDITION[condition] ?? "warn"),
   };
 }
@@ -66,7 +101,7 @@ function stateOfTopic({ group, subscribers, published }) {
     .filter((it) => it.needs_attention)
     .sort((a, b) => b.dropped - a.dropped);
   const first = troubled[0] ?? subscribers.find((it) => it.reason && it.delivered === 0);
-  if (first === undefined) return [counted(subscribers.length, "subscription"), "quiet"];
+  if (first === undefined) return ["", "quiet"];
   const effect =
     first.dropped > 0
       ? `${counted(first.dropped, "message")} dropped`
@@ -92,8 +127,23 @@ function ofTopic(topic) {
     kind: "topic",
     link: `#topic=${topic.arn}`,
     figures: [...rates, waiting > 0 ? count(waiting) : "", "", ""],
+    links: phrase("to", topic.subscribers.map((it) => it.endpoint).sort()),
     state,
     look,
+  };
+}
+
+/** @type {(state: Record<string, any>) => Flow} A function has a row only while it needs attention. */
+function ofFunction({ name, queue_arn: arn, paused, failing }) {
+  const queue = queueOfArn(arn);
+  return {
+    of: { ...queue, name, arn: `${arn} ${name}` },
+    kind: "function",
+    link: linkTo(queue),
+    figures: ["", "", "", "", ""],
+    links: [`from ${queue.name}`],
+    state: paused === null ? `its last call failed: ${failing}` : `paused, because ${paused}`,
+    look: "bad",
   };
 }
 
@@ -108,13 +158,16 @@ const makeRow = ({ link, of }) =>
       element("a", { href: link }, of.name),
       " ",
       element("span", { class: "tag" }),
+      element("div", { class: "links quiet" }),
     ),
   );
 
 /** @type {(row: HTMLTableRowElement, flow: Flow, hasAccounts: boolean) => void} */
-function drawRow(row, { of, kind, figures, state, look }, hasAccounts) {
+function drawRow(row, { of, kind, figures, links, state, look }, hasAccounts) {
   const tags = [kind, of.region !== own()?.region && of.region, hasAccounts && of.account];
-  say(row.cells[0].lastElementChild, tags.filter(Boolean).join(", "));
+  const [, tag, feeds] = row.cells[0].children;
+  say(tag, tags.filter(Boolean).join(", "));
+  say(feeds, visible(links.join(" · ")));
   cells(row, [
     null,
     ...figures.map((text) => ({ text, class: isNothing(text) ? "number nothing" : "number" })),
@@ -123,14 +176,19 @@ function drawRow(row, { of, kind, figures, state, look }, hasAccounts) {
 }
 
 /** @param {Record<string, any>} latest */
-function show({ queues, topics, search }) {
-  const found = topics.topics.filter(({ name }) => name.toLowerCase().includes(search));
-  const matching = queues.matching + found.length;
+function show({ queues, topics, functions, search }) {
+  /** @param {Record<string, any>} it */
+  const isFound = ({ name }) => name.toLowerCase().includes(search);
+  const found = topics.topics.filter(isFound);
+  const troubled = functions.filter(isFound).filter((it) => (it.paused ?? it.failing) !== null);
+  const matching = queues.matching + found.length + troubled.length;
+  const feeders = feedersOf(topics.topics);
+  const listed = queues.queues.map((it) => ofQueue(it, linksOfQueue(it, feeders, functions)));
   // If all rows fit, traffic does not move them around.
   /** @param {Flow} flow */
   const rank = ({ look, figures }) =>
     LOOKS.indexOf(look) + (matching > limit && figures.every(isNothing) ? 0.5 : 0);
-  const flows = [...queues.queues.map(ofQueue), ...found.map(ofTopic)]
+  const flows = [...listed, ...found.map(ofTopic), ...troubled.map(ofFunction)]
     .sort((a, b) => rank(a) - rank(b) || a.of.name.localeCompare(b.of.name))
     .slice(0, limit);
   const hasAccounts = flows.some(({ of }) => of.account !== flows[0].of.account);
@@ -167,11 +225,12 @@ function show({ queues, topics, search }) {
 
 async function ask() {
   const search = byId("overview-search").value.trim().toLowerCase();
-  const [queues, topics] = await Promise.all([
+  const [queues, topics, { functions }] = await Promise.all([
     get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
     get("/admin/topics?partial=true"),
+    get("/admin/functions"),
   ]);
-  return { queues, topics, search };
+  return { queues, topics, functions, search };
 }
 
 const table = new Poll(LOOK_MILLIS, ask, show, (error) =>

@@ -72,7 +72,8 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
 export async function deliveries(topic, message, id) {
   const traces = (await get(`/console/messages/${id}`)).nodes.map(({ trace }) => trace ?? {});
   const has = (field, name) => traces.some((trace) => trace[field]?.includes(name));
-  const wasCopied = (name) => traces.some(({ life }) => life?.some((it) => it.queue === name));
+  const copied = traces.flatMap(({ life }) => life ?? []).filter((it) => it.event !== "not_copied");
+  const wasCopied = (name) => copied.some((it) => it.queue === name);
   return results(topic, message, ({ protocol, endpoint }) => {
     if (protocol !== "sqs") return ["Queued for the endpoint", true];
     if (has("copies", endpoint) || wasCopied(endpoint)) return ["Got it", true];

@@ -74,24 +74,13 @@ fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
     // Earlier releases record none.
     let events =
         |trace: &Value| serde_json::from_value::<Vec<TimelineEvent>>(trace["life"].clone());
-    let mut life: Vec<TimelineEvent> = traces()
-        .filter_map(|it| events(it).ok())
-        .flatten()
-        .collect();
-    // A message that was moved back begins with this move.
-    if !life
-        .iter()
-        .any(|event| event.event == "sent" || event.other_id.is_some())
-    {
-        let sent = traces().find_map(|trace| {
-            let at = trace["message"]["sent_at_millis"].as_u64()?;
-            let source = trace["message"]["dead_letter_source"].as_str();
-            Some(TimelineEvent::sent(at, source.or(trace["queue"].as_str())?))
-        });
-        life.extend(sent);
-    }
-    // Stable: each node tells them in order.
-    life.sort_by_key(|event| event.at_millis);
+    let life = traces().filter_map(|it| events(it).ok()).flatten();
+    let held = traces().find_map(|trace| {
+        let at = trace["message"]["sent_at_millis"].as_u64()?;
+        let source = trace["message"]["dead_letter_source"].as_str();
+        Some((at, source.or(trace["queue"].as_str())?))
+    });
+    let life = TimelineEvent::merged(life.collect(), held);
     let since = traces().filter_map(|trace| trace["life_since_millis"].as_u64());
     (life, since.max())
 }

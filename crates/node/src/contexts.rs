@@ -20,6 +20,7 @@ use crate::event_catalog::context::CatalogContext;
 use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::RequestBodies;
 use crate::inspection::context::InspectionContext;
+use crate::inspection::function_reports::FunctionReports;
 use crate::inspection::queue_ranking::QueueReadings;
 use crate::member_list::MemberList;
 use crate::membership::context::MembershipContext;
@@ -190,6 +191,7 @@ impl Contexts {
             status: status.clone(),
             recorder: recorder.clone(),
             queue_readings: QueueReadings::default(),
+            functions: FunctionReports::default(),
         });
         let admin = Arc::new(AdminContext {
             world: world.clone(),

@@ -56,6 +56,8 @@ pub(crate) struct Delivery {
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) has_warned: AtomicBool,
     pub(crate) has_warned_of_timeout: AtomicBool,
+    /// Whether messages have failed in the last call.
+    pub(crate) is_failing: AtomicBool,
     /// Since when nothing can be delivered, and whether that has been reported.
     pub(crate) pause: watch::Sender<Option<(Instant, bool)>>,
 }
@@ -188,10 +190,9 @@ impl Delivery {
             _ => "the function listed them in batchItemFailures".to_owned(),
         };
         let notice = match (failed.first(), self.mapping.source) {
-            (Some(first), Source::Queue(_)) => Some(Notice::BatchFailed {
-                failed: failed.len(),
+            (Some(_), Source::Queue(_)) => Some(Notice::BatchFailed {
+                failed: failed.iter().map(|it| it.id.clone()).collect(),
                 of,
-                first: first.id.clone(),
                 reason,
             }),
             (Some(only), Source::Topic) => {
@@ -204,6 +205,7 @@ impl Delivery {
                 }
                 Some(Notice::AttemptFailed {
                     id,
+                    copy: only.id_in_queue.clone(),
                     attempt,
                     retry_in,
                     reason,
@@ -222,6 +224,9 @@ impl Delivery {
         }
         if let Some(notice) = notice {
             self.tell(notice).await;
+        }
+        if self.is_failing.swap(!failed.is_empty(), Ordering::Relaxed) && failed.is_empty() {
+            self.tell(Notice::Recovered).await;
         }
         totals
     }

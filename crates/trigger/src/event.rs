@@ -41,6 +41,8 @@ struct Attribute {
 pub(crate) struct Record {
     /// The id that the sender was told.
     pub(crate) id: String,
+    /// Its id in the queue, which differs for the copy of a published message.
+    pub(crate) id_in_queue: String,
     pub(crate) receipt_handle: String,
     pub(crate) receive_count: u32,
     pub(crate) group: Option<String>,
@@ -77,7 +79,7 @@ impl Message {
     }
 
     /// The record in the event of a topic. A body that is no envelope of SNS is taken for the text of a message.
-    pub(crate) fn into_topic_record(mut self) -> Record {
+    pub(crate) fn into_topic_record(self) -> Record {
         let envelope = serde_json::from_str::<Map<String, Value>>(&self.body).ok();
         let mut sns = envelope
             .filter(|it| it.contains_key("TopicArn"))
@@ -97,9 +99,8 @@ impl Message {
                 *kind = json!("String");
             }
         }
-        if let Some(id) = sns.get("MessageId").and_then(Value::as_str) {
-            id.clone_into(&mut self.id);
-        }
+        let id = sns.get("MessageId").and_then(Value::as_str);
+        let id = id.unwrap_or(&self.id).to_owned();
         let link = sns["UnsubscribeUrl"].as_str().unwrap_or_default();
         let record = json!({
             "EventSource": "aws:sns",
@@ -107,13 +108,17 @@ impl Message {
             "EventSubscriptionArn": link.rsplit("SubscriptionArn=").next(),
             "Sns": sns,
         });
-        self.into_record(&record)
+        Record {
+            id,
+            ..self.into_record(&record)
+        }
     }
 
     fn into_record(self, json: &Value) -> Record {
         let count = self.system_attributes.get("ApproximateReceiveCount");
         Record {
-            id: self.id,
+            id: self.id.clone(),
+            id_in_queue: self.id,
             receipt_handle: self.receipt_handle,
             receive_count: count.and_then(|it| it.parse().ok()).unwrap_or(1),
             group: self.system_attributes.get("MessageGroupId").cloned(),

@@ -61,6 +61,16 @@ impl FunctionUrl {
         self.0.origin().ascii_serialization()
     }
 
+    /// The name of the function in a path of the Invoke API, and otherwise the host and the port.
+    pub fn function_name(&self) -> String {
+        let mut parts = self.0.path().split('/').skip_while(|it| *it != "functions");
+        let name = parts.nth(1).filter(|it| !it.is_empty());
+        name.map_or_else(
+            || self.0.authority().rsplit('@').take(1).collect(),
+            str::to_owned,
+        )
+    }
+
     /// The same text for all usual spellings of a URL on this machine.
     fn normalized(&self) -> String {
         let host = match self.0.host_str().unwrap_or_default() {

@@ -22,7 +22,7 @@ mod server;
 pub use self::delivery::Totals;
 pub use self::function::FunctionUrl;
 pub use self::mapping::{Batching, Mapping, SettingError, Source, TOPIC_TIMEOUT};
-pub use self::notice::Notice;
+pub use self::notice::{Notice, one_line};
 pub use self::poller::{StartError, Trigger};
 pub use self::queue::{Service, SqsError, USER_AGENT};
 pub use self::server::busy_emulators;

@@ -12,15 +12,17 @@ const MAX_REASON_CHARACTERS: usize = 300;
 pub enum Notice {
     /// Messages of a batch have failed, and stay in the queue.
     BatchFailed {
-        failed: usize,
+        /// Their ids.
+        failed: Vec<String>,
         of: usize,
-        /// The id of the first one that has failed.
-        first: String,
         reason: String,
     },
     /// A message of a topic has failed. Without `retry_in`, it is dropped.
     AttemptFailed {
+        /// The id that the publisher was told.
         id: String,
+        /// The id of its copy in the queue of the function.
+        copy: String,
         attempt: u32,
         retry_in: Option<Duration>,
         reason: String,
@@ -37,17 +39,20 @@ pub enum Notice {
     Paused(String),
     /// The reason for the pause has ended.
     Resumed,
+    /// A call has succeeded after a failed one.
+    Recovered,
 }
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Notice::BatchFailed { failed, of, first, reason } => {
-                let which = if *failed == 1 { "" } else { "the first is " };
+            Notice::BatchFailed { failed, of, reason } => {
+                let (failed, first) = (failed.len(), failed.first().map_or("", String::as_str));
+                let which = if failed == 1 { "" } else { "the first is " };
                 let noun = if *of == 1 { "message" } else { "messages" };
                 write!(f, "{failed} of {of} {noun} failed ({which}{first}): {}", one_line(reason))
             }
-            Notice::AttemptFailed { id, attempt, retry_in, reason } => {
+            Notice::AttemptFailed { id, attempt, retry_in, reason, .. } => {
                 let next = retry_in.map_or("is dropped".to_owned(), |delay| {
                     format!("is tried again in {} s", delay.as_secs())
                 });
@@ -70,11 +75,13 @@ impl fmt::Display for Notice {
             ),
             Notice::Paused(reason) => write!(f, "paused, because {}", one_line(reason)),
             Notice::Resumed => f.write_str("resumed"),
+            Notice::Recovered => f.write_str("a call has succeeded again"),
         }
     }
 }
 
-fn one_line(text: &str) -> String {
+/// The first 300 characters of a reason, with single spaces for all white space.
+pub fn one_line(text: &str) -> String {
     let words = text
         .split_whitespace()
         .flat_map(|it| " ".chars().chain(it.chars()));

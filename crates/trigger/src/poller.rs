@@ -54,6 +54,11 @@ impl Trigger {
         })
     }
 
+    /// The ARN of the queue.
+    pub fn queue_arn(&self) -> &str {
+        &self.description.arn
+    }
+
     /// Delivers messages until `stop` is true or its sender is gone, and then until the open calls have ended. It outlasts
     /// all failures, and reports them to `notices`.
     pub async fn run(self, stop: watch::Receiver<bool>, notices: mpsc::Sender<Notice>) -> Totals {
@@ -66,6 +71,7 @@ impl Trigger {
             stop,
             has_warned: AtomicBool::new(false),
             has_warned_of_timeout: AtomicBool::new(false),
+            is_failing: AtomicBool::new(false),
             pause: watch::Sender::new(None),
         });
         let window = delivery.mapping.batching().window;

@@ -65,7 +65,7 @@ pub(crate) enum Access {
 }
 
 /// All paths of a node except those of SQS and SNS. A path that is missing here is closed.
-pub(crate) const PATHS: [(&str, Access); 60] = [
+pub(crate) const PATHS: [(&str, Access); 62] = [
     ("/health", Access::Public),
     ("/health/live", Access::Public),
     ("/_localstack/health", Access::Public),
@@ -100,6 +100,8 @@ pub(crate) const PATHS: [(&str, Access); 60] = [
     ("/admin/near-match", Access::OperatorOrLocal),
     ("/admin/topics", Access::OperatorOrLocal),
     ("/admin/topics/recipients", Access::OperatorOrLocal),
+    ("/admin/undelivered", Access::OperatorOrLocal),
+    ("/admin/functions", Access::OperatorOrLocal),
     ("/admin/events", Access::OperatorOrLocal),
     ("/admin/correlations/{id}", Access::OperatorOrLocal),
     ("/admin/diagnosis", Access::OperatorOrLocal),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use zonemq_recording::Recorder;
 use zonemq_world::AnyWorld;
 
+use super::function_reports::FunctionReports;
 use super::queue_ranking::QueueReadings;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
@@ -24,4 +25,5 @@ pub(crate) struct InspectionContext {
     pub(crate) status: Arc<StatusContext>,
     pub(crate) recorder: Recorder,
     pub(crate) queue_readings: QueueReadings,
+    pub(crate) functions: FunctionReports,
 }

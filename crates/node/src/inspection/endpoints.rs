@@ -4,9 +4,13 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::routing::get;
+use zonemq_admin::functions::FUNCTIONS_PATH;
 
 use super::context::InspectionContext;
-use super::{message_trace, overview, peek, queue_endpoints, raft_log, recording, topics};
+use super::{
+    functions, message_trace, overview, peek, queue_endpoints, raft_log, recording, topics,
+    undelivered,
+};
 
 pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
     Router::new()
@@ -23,6 +27,8 @@ pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
         .route("/admin/messages/{id}", get(message_trace::here))
         .route("/admin/near-match", get(queue_endpoints::near_match))
         .route("/admin/topics", get(topics::topics))
+        .route("/admin/undelivered", get(undelivered::here))
+        .route(FUNCTIONS_PATH, get(functions::list).post(functions::report))
         .route("/admin/recording", get(recording::here))
         .with_state(node.clone())
 }

@@ -1,11 +1,12 @@
 //! The timeline of a message: its sends, receives and deletes, as each leader has recorded them.
 
 use zonemq_admin::messages::TimelineEvent;
-use zonemq_queue::ids::{MessageId, QueueKey};
+use zonemq_queue::command::Moved;
+use zonemq_queue::ids::{MessageId, QueueKey, TopicKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
-use crate::statistics::message_events::{EventKind, MessageEvent, MessageHistory};
+use crate::statistics::message_events::{EventKind, MessageEvent, MessageHistory, Miss};
 
 fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
     TimelineEvent {
@@ -25,10 +26,22 @@ pub(super) fn timeline_of(
 ) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     // Until when the message is hidden, if nothing else happens to it.
-    let mut hidden: Option<(Millis, &MessageEvent)> = None;
+    let mut hidden: Option<(Millis, &QueueKey)> = None;
     let mut was_sent = false;
     for event in &history.events {
         let MessageEvent { at, queue, kind } = event;
+        if let EventKind::Published {
+            topic,
+            subscriptions,
+            is_taken,
+            ..
+        } = kind
+        {
+            life.push(published(*at, topic, *subscriptions, *is_taken));
+        }
+        let Some(queue) = queue.as_deref() else {
+            continue;
+        };
         if let Some((until, by)) = hidden.take_if(|(until, _)| *until <= *at) {
             life.push(returned(until, by));
         }
@@ -40,7 +53,17 @@ pub(super) fn timeline_of(
             EventKind::Copied { original, copy } if *original == id => {
                 life.push(copied(*at, queue, *copy));
             }
-            EventKind::Sent(_) | EventKind::Copied { .. } => {
+            EventKind::Copied { original, .. } => life.push(arrived(*at, queue, *original)),
+            EventKind::NotCopied { why, .. } => {
+                life.push(event_at(
+                    *at,
+                    "not_copied",
+                    queue,
+                    not_delivered(queue, why),
+                ));
+            }
+            EventKind::Published { .. } => {}
+            EventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
                 life.push(event_at(*at, "sent", queue, says));
@@ -52,7 +75,7 @@ pub(super) fn timeline_of(
             } => {
                 // With a timeout of zero, it stays in the queue.
                 let timeout = Some(*timeout).filter(|timeout| timeout.0 > 0);
-                hidden = timeout.map(|timeout| (*at + timeout, event));
+                hidden = timeout.map(|timeout| (*at + timeout, queue));
                 let until = timeout.map_or_else(String::new, |timeout| {
                     format!(", and hidden for {}", seconds(timeout))
                 });
@@ -65,7 +88,7 @@ pub(super) fn timeline_of(
                 life.push(event_at(*at, "returned", queue, says));
             }
             EventKind::Hidden { timeout, .. } => {
-                hidden = Some((*at + *timeout, event));
+                hidden = Some((*at + *timeout, queue));
                 let says = format!("hidden for {} more", seconds(*timeout));
                 life.push(event_at(*at, "hidden", queue, says));
             }
@@ -84,20 +107,7 @@ pub(super) fn timeline_of(
             }
             EventKind::Moved(moved) => {
                 hidden = None;
-                let (from, to) = (&moved.from.name, &moved.to.name);
-                let mut event = event_at(*at, "moved", queue, String::new());
-                event.says = if moved.message == moved.now {
-                    format!("moved to {to} as a dead letter, after the maximum receives of {from}")
-                } else {
-                    let (other, whose) = if moved.message == id {
-                        (moved.now, "where it has a new id")
-                    } else {
-                        (moved.message, "and had another id before")
-                    };
-                    event.other_id = Some(other.to_string());
-                    format!("moved from {from} back to {to}, {whose}")
-                };
-                life.push(event);
+                life.push(moved_event(*at, queue, id, moved));
             }
         }
     }
@@ -107,14 +117,74 @@ pub(super) fn timeline_of(
     life
 }
 
+fn moved_event(at: Millis, queue: &QueueKey, id: MessageId, moved: &Moved) -> TimelineEvent {
+    let (from, to) = (&moved.from.name, &moved.to.name);
+    if moved.message == moved.now {
+        let says = format!("moved to {to} as a dead letter, after the maximum receives of {from}");
+        return event_at(at, "moved", queue, says);
+    }
+    let (other, whose) = if moved.message == id {
+        (moved.now, "where it has a new id")
+    } else {
+        (moved.message, "and had another id before")
+    };
+    let says = format!("moved from {from} back to {to}, {whose}");
+    TimelineEvent {
+        other_id: Some(other.to_string()),
+        ..event_at(at, "moved", queue, says)
+    }
+}
+
+fn published(at: Millis, topic: &TopicKey, subscriptions: u32, is_taken: bool) -> TimelineEvent {
+    let result = match (subscriptions, is_taken) {
+        (0, _) => ", which had no confirmed subscription, so nobody got it",
+        (_, false) => ", and no subscriber took it",
+        (_, true) => "",
+    };
+    TimelineEvent {
+        at_millis: at.0,
+        event: TimelineEvent::PUBLISHED.to_owned(),
+        queue: String::new(),
+        says: format!("published to the topic {}{result}", topic.name),
+        other_id: None,
+    }
+}
+
+/// The subscriber with this queue, in words.
+pub(super) fn subscriber(queue: &QueueKey) -> String {
+    if queue.is_outbox() {
+        format!("the HTTP endpoint of {}", queue.name)
+    } else {
+        queue.name.clone()
+    }
+}
+
+/// The sentence for a subscriber that has got no copy.
+pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
+    let why = match why {
+        Miss::Filtered(Some(reason)) => format!("its filter rejected it, because {reason}"),
+        Miss::Filtered(None) => "its filter rejected it".to_owned(),
+        Miss::Rejected(why) => format!("the queue {why}"),
+    };
+    format!("not delivered to {}: {why}", subscriber(queue))
+}
+
+/// The first event of a copy.
+fn arrived(at: Millis, queue: &QueueKey, original: MessageId) -> TimelineEvent {
+    let says = format!(
+        "sent to {} by a topic, as the copy of a message",
+        queue.name
+    );
+    TimelineEvent {
+        other_id: Some(original.to_string()),
+        ..event_at(at, "sent", queue, says)
+    }
+}
+
 fn copied(at: Millis, queue: &QueueKey, copy: MessageId) -> TimelineEvent {
     if queue.is_outbox() {
-        return event_at(
-            at,
-            "queued",
-            queue,
-            format!("queued for the HTTP endpoint of {}", queue.name),
-        );
+        let says = format!("queued for {}", subscriber(queue));
+        return event_at(at, "queued", queue, says);
     }
     let says = format!("delivered to {}, as a copy with its own id", queue.name);
     TimelineEvent {
@@ -123,9 +193,9 @@ fn copied(at: Millis, queue: &QueueKey, copy: MessageId) -> TimelineEvent {
     }
 }
 
-fn returned(at: Millis, by: &MessageEvent) -> TimelineEvent {
+fn returned(at: Millis, queue: &QueueKey) -> TimelineEvent {
     let says = "returned to the queue, since its visibility timeout ended".to_owned();
-    event_at(at, "returned", &by.queue, says)
+    event_at(at, "returned", queue, says)
 }
 
 fn seconds(time: Seconds) -> String {
@@ -136,7 +206,6 @@ fn seconds(time: Seconds) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use zonemq_queue::command::Moved;
     use zonemq_queue::ids::MessageKey;
     use zonemq_queue::testing::queue_key;
 
@@ -152,7 +221,7 @@ mod tests {
     fn life(events: Vec<(u64, EventKind)>, now: u64) -> Vec<(u64, String)> {
         let events = events.into_iter().map(|(at, kind)| MessageEvent {
             at: Millis(at),
-            queue: queue("orders"),
+            queue: Some(queue("orders")),
             kind,
         });
         let history = MessageHistory {
@@ -217,7 +286,7 @@ mod tests {
         let history = MessageHistory {
             events: vec![MessageEvent {
                 at: Millis(1),
-                queue: queue("graves"),
+                queue: Some(queue("graves")),
                 kind: EventKind::Moved(Box::new(moved)),
             }],
             since: None,

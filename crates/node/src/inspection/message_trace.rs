@@ -208,7 +208,8 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     }
 }
 
-/// What happened to a message while this node led its groups, and since when that is known.
+/// What happened to a message while this node led its groups, and since when that is known. It includes the failed calls
+/// that were reported to this node.
 fn timeline_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
@@ -221,8 +222,8 @@ fn timeline_in_all_groups(
         life.extend(timeline_of(id, &history, group.time().now()));
         since = since.max(history.since);
     }
-    life.sort_by_key(|event| event.at_millis);
-    (life, since)
+    life.extend(node.functions.timeline_of(id));
+    (TimelineEvent::merged(life, None), since)
 }
 
 /// `GET /admin/messages/{id}/body`: the whole body, as a file.

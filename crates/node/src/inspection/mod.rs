@@ -1,4 +1,4 @@
-//! Read-only views of queues, messages, topics and the log under `/admin`, for the console and for tools.
+//! Views of queues, messages, topics, functions and the log under `/admin`, for the console and for tools.
 //!
 //! Nothing here counts as a receive, or changes the log.
 
@@ -7,6 +7,8 @@ pub(crate) mod channel_messages;
 pub(crate) mod context;
 pub(crate) mod dead_letter_sources;
 pub(crate) mod endpoints;
+pub(crate) mod function_reports;
+pub(crate) mod functions;
 pub(crate) mod message_timeline;
 pub(crate) mod message_trace;
 pub(crate) mod node_queries;
@@ -20,3 +22,4 @@ pub(crate) mod raft_log;
 pub(crate) mod recording;
 pub(crate) mod shown_message;
 pub(crate) mod topics;
+pub(crate) mod undelivered;

@@ -252,12 +252,7 @@ impl LeaderService {
             if entry.is_proposed_here {
                 let now = self.group.time().now();
                 self.message_counters.count_applied(events, now);
-                let filter_of = |topic: &_, id| {
-                    let subscriber = self.group.read(|it| it.topics().subscriber(topic, id))?;
-                    subscriber.subscription.filter.clone()
-                };
-                self.topic_counts
-                    .count(events, now, filter_of, &self.mistakes);
+                self.topic_counts.count(events, now, &self.mistakes);
             }
         };
         let (waiters, time) = (self.waiters.clone(), self.group.time().clone());

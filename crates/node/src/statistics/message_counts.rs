@@ -191,6 +191,7 @@ impl MessageCounters {
                         counters.counters.sent.fetch_add(1, Ordering::Relaxed);
                     }
                 }
+                Event::FannedOut(report) => self.events.record_report(now, report),
                 Event::Deduplicated { queue } => {
                     if let Some(counters) = self.counters(queue) {
                         counters.duplicates.fetch_add(1, Ordering::Relaxed);

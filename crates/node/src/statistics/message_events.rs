@@ -8,8 +8,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use zonemq_queue::command::Moved;
-use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
+use zonemq_queue::ids::{MessageId, MessageKey, QueueKey, TopicKey};
 use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::topics::report::{CopyResult, DeliveryReport, Rejection};
+
+use super::filter_reasons::FilterReasons;
 
 /// Older events are dropped.
 const RETENTION_MILLIS: u64 = 3_600_000;
@@ -31,6 +34,7 @@ struct Buffer {
     dropped: usize,
     /// When the first event was recorded that is not dropped, or dropped last.
     since: Option<Millis>,
+    reasons: FilterReasons,
 }
 
 /// Something that happened to a message.
@@ -38,8 +42,8 @@ struct Buffer {
 pub(crate) struct MessageEvent {
     /// The leader's clock.
     pub(crate) at: Millis,
-    /// The queue that held the message.
-    pub(crate) queue: Arc<QueueKey>,
+    /// The queue that held the message, or that of the subscriber. `None` for a publish.
+    pub(crate) queue: Option<Arc<QueueKey>>,
     pub(crate) kind: EventKind,
 }
 
@@ -48,6 +52,18 @@ pub(crate) struct MessageEvent {
 pub(crate) enum EventKind {
     /// The message is committed. Recorded again if a duplicate was dropped.
     Sent(MessageId),
+    /// The events of the subscribers that get no copy follow at once, unless another group refuses it later.
+    Published {
+        message: MessageId,
+        topic: Arc<TopicKey>,
+        subscriptions: u32,
+        /// Whether a copy is in a queue, or on its way to one.
+        is_taken: bool,
+    },
+    NotCopied {
+        original: MessageId,
+        why: Miss,
+    },
     /// A topic has added a copy of a published message.
     Copied {
         original: MessageId,
@@ -71,6 +87,14 @@ pub(crate) enum EventKind {
     Moved(Box<Moved>),
 }
 
+/// Why a subscriber has got no copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Miss {
+    /// By its filter policy. Under load, the reason is not known.
+    Filtered(Option<Arc<str>>),
+    Rejected(Rejection),
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MessageHistory {
     /// In order.
@@ -89,7 +113,41 @@ impl MessageEvents {
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         for kind in all {
-            let queue = Arc::clone(queue);
+            let queue = Some(Arc::clone(queue));
+            buffer.push(MessageEvent { at, queue, kind }, most);
+        }
+    }
+
+    /// Records a publish, and the subscribers that get no copy of it.
+    pub(crate) fn record_report(&self, at: Millis, report: &DeliveryReport) {
+        let (message, results) = (report.message, report.results.iter().map(|(_, it)| it));
+        let mut buffer = self.0.lock();
+        let most = buffer.limit.unwrap_or(MAX_EVENTS);
+        if let Some(publish) = &report.published {
+            let is_lost = |it: &&_| matches!(it, CopyResult::Filtered(_) | CopyResult::Dropped);
+            let kind = EventKind::Published {
+                message,
+                topic: Arc::clone(&report.topic),
+                subscriptions: u32::try_from(publish.subscriptions).unwrap_or(u32::MAX),
+                is_taken: results.clone().filter(is_lost).count() < publish.subscriptions,
+            };
+            let queue = None;
+            buffer.push(MessageEvent { at, queue, kind }, most);
+        }
+        for result in results {
+            let (queue, why) = match result {
+                CopyResult::Filtered(by) => {
+                    let both = report.published.as_ref().zip(by.filter.as_ref());
+                    let reason = both.and_then(|(publish, filter)| {
+                        buffer.reasons.explain(at, &publish.input, filter)
+                    });
+                    (&by.queue, Miss::Filtered(reason))
+                }
+                CopyResult::Rejected(queue, why) => (queue, Miss::Rejected(*why)),
+                _ => continue,
+            };
+            let (original, queue) = (message, Some(Arc::clone(queue)));
+            let kind = EventKind::NotCopied { original, why };
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
     }
@@ -111,27 +169,31 @@ impl MessageEvents {
 
     /// What happened to the message with this id.
     pub(crate) fn of(&self, id: MessageId) -> MessageHistory {
-        let mut history = MessageHistory::default();
+        let mut events = Vec::new();
         // Where it was received last.
         let mut location = None;
+        let since = self.for_each(|event| {
+            if event.is_of(id, location.as_ref()) {
+                if let EventKind::Received { key, .. } = &event.kind {
+                    location = event.queue.clone().map(|queue| (queue, *key));
+                }
+                events.push(event.clone());
+            }
+        });
+        MessageHistory { events, since }
+    }
+
+    /// Reads all events in order. Returns the time before which none are known.
+    pub(crate) fn for_each(&self, mut read: impl FnMut(&MessageEvent)) -> Option<Millis> {
         let mut next = 0;
         loop {
             let buffer = self.0.lock();
-            history.since = buffer.since;
             let first = next.max(buffer.dropped) - buffer.dropped;
-            let searched = buffer.events.iter().skip(first).take(EVENTS_PER_LOCK);
-            let mut count = 0;
-            for event in searched {
-                count += 1;
-                if event.is_of(id, location.as_ref()) {
-                    if let EventKind::Received { key, .. } = &event.kind {
-                        location = Some((Arc::clone(&event.queue), *key));
-                    }
-                    history.events.push(event.clone());
-                }
-            }
+            let chunk = buffer.events.iter().skip(first).take(EVENTS_PER_LOCK);
+            let count = chunk.len();
+            chunk.for_each(&mut read);
             if count == 0 {
-                return history;
+                return buffer.since;
             }
             next = buffer.dropped + first + count;
         }
@@ -143,12 +205,15 @@ impl MessageEvent {
         match &self.kind {
             EventKind::Sent(message)
             | EventKind::DeletedById(message)
+            | EventKind::Published { message, .. }
+            | EventKind::NotCopied {
+                original: message, ..
+            }
             | EventKind::Received { message, .. } => *message == id,
             EventKind::Copied { original, copy } => *original == id || *copy == id,
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
-            EventKind::Hidden { key, .. } | EventKind::Deleted(key) => {
-                location.is_some_and(|(queue, known)| known == key && **queue == *self.queue)
-            }
+            EventKind::Hidden { key, .. } | EventKind::Deleted(key) => location
+                .is_some_and(|(queue, known)| known == key && Some(queue) == self.queue.as_ref()),
         }
     }
 }
@@ -224,7 +289,7 @@ mod tests {
         let mut buffer = Buffer::default();
         let event = |at| MessageEvent {
             at: Millis(at),
-            queue: queue("orders"),
+            queue: Some(queue("orders")),
             kind: EventKind::Sent(ID),
         };
         for at in [1, 2, 3] {
@@ -236,6 +301,11 @@ mod tests {
         let events = MessageEvents(Arc::new(Mutex::new(buffer)));
         assert_eq!(events.of(ID).events.len(), 2);
         assert_eq!(events.of(MessageId(1)).events, []);
+    }
+
+    #[test]
+    fn event_has_the_size_that_the_limit_assumes() {
+        assert_eq!(size_of::<MessageEvent>(), 64);
     }
 
     #[test]

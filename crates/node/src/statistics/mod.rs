@@ -1,5 +1,6 @@
 //! The counts and the history of queues, topics and single messages, which a leader keeps in memory.
 
+mod filter_reasons;
 pub(crate) mod message_counts;
 pub(crate) mod message_events;
 pub(crate) mod partition_readings;

@@ -131,7 +131,7 @@ impl TopicTraffic {
                 it.counts.delivered += 1;
                 (it.failure, it.is_filtered_since_delivery) = (None, false);
             }
-            CopyResult::Filtered => {
+            CopyResult::Filtered(_) => {
                 it.counts.filtered += 1;
                 it.is_filtered_since_delivery = true;
             }
@@ -148,13 +148,7 @@ impl TopicTraffic {
 
 impl TopicCounts {
     /// Counts the events of an entry, and notes the dropped messages as mistakes.
-    pub(crate) fn count(
-        &self,
-        events: &[Event],
-        now: Millis,
-        filter_of: impl Fn(&TopicKey, SubscriptionId) -> Option<Filter>,
-        mistakes: &Mistakes,
-    ) {
+    pub(crate) fn count(&self, events: &[Event], now: Millis, mistakes: &Mistakes) {
         let mut explained = 0;
         for event in events {
             let Event::FannedOut(report) = event else {
@@ -171,14 +165,15 @@ impl TopicCounts {
                     (result, &it.failure)
                 {
                     mistakes.note(Mistake::Dropped(report.topic.clone(), queue.clone(), *why));
-                } else if let (CopyResult::Filtered, Some(input)) = (result, &report.published)
+                } else if let (CopyResult::Filtered(by), Some(publish)) =
+                    (result, &report.published)
                     && it.omission.as_ref().is_none_or(|(.., at)| {
                         explained < EXPLAINED_PER_ENTRY && at.as_seconds() < now.as_seconds()
                     })
                 {
                     explained += 1;
-                    it.omission = filter_of(&report.topic, *id)
-                        .map(|filter| (input.omission_by(&filter), filter, now));
+                    it.omission = (by.filter.clone())
+                        .map(|filter| (publish.input.omission_by(&filter), filter, now));
                 }
             }
         }
@@ -240,6 +235,7 @@ impl TopicCounts {
 #[cfg(test)]
 mod tests {
     use zonemq_queue::testing::queue_key;
+    use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope, Subscription};
 
     use super::*;
 
@@ -267,7 +263,12 @@ mod tests {
         let results = [
             rejected,
             CopyResult::Dropped,
-            CopyResult::Filtered,
+            CopyResult::Filtered(Arc::new(Subscription {
+                queue: Arc::new(queue_key("q")),
+                form: DeliveryFormat::Raw,
+                scope: FilterScope::MessageBody,
+                filter: None,
+            })),
             CopyResult::Delivered,
         ];
         let reasons = results.map(|it| {

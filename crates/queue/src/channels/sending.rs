@@ -148,7 +148,7 @@ impl State {
                         });
                     }
                 }
-                fan_out.report(&published.topic, None, context);
+                fan_out.report(&published.topic, published.id, None, context);
                 self.send_copies(fan_out, context);
             }
         }

@@ -8,7 +8,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
 use crate::command::Event;
-use crate::ids::{GroupId, SubscriptionId, TopicKey};
+use crate::ids::{GroupId, MessageId, SubscriptionId, TopicKey};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -16,7 +16,7 @@ use crate::messages::partition::Partition;
 use crate::state::{Context, State};
 use crate::time::{Millis, Seconds};
 use crate::topics::published::{Published, Recipient};
-use crate::topics::report::{CopyResult, DeliveryReport, FilterInput, Rejection};
+use crate::topics::report::{CopyResult, DeliveryReport, Publish, Rejection};
 
 /// What a queue has done with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,13 +72,15 @@ impl FanOut {
     pub(crate) fn report(
         &mut self,
         topic: &Arc<TopicKey>,
-        published: Option<FilterInput>,
+        message: MessageId,
+        published: Option<Publish>,
         context: &mut Context<'_>,
     ) {
         context
             .events
             .push(Event::FannedOut(Box::new(DeliveryReport {
                 topic: Arc::clone(topic),
+                message,
                 published,
                 results: std::mem::take(&mut self.results),
             })));

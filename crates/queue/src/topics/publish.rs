@@ -18,7 +18,7 @@ use crate::topics::command::{Part, Publication, TopicError};
 use crate::topics::fan_out::FanOut;
 use crate::topics::omission::Omission;
 use crate::topics::published::{Published, Recipient};
-use crate::topics::report::{CopyResult, FilterInput, Rejection};
+use crate::topics::report::{CopyResult, FilterInput, Publish, Rejection};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
@@ -87,7 +87,7 @@ impl State {
             let view = View::of(&publication.message.content, self.cluster.rules);
             for (id, subscription) in &subscriptions {
                 if !view.is_wanted_by(subscription.filter.as_ref()) {
-                    fan_out.note(*id, CopyResult::Filtered);
+                    fan_out.note(*id, CopyResult::Filtered(Arc::clone(subscription)));
                     continue;
                 }
                 let queue = &subscription.queue;
@@ -107,7 +107,11 @@ impl State {
                     self.redirect_copy(&versions[text], &to, why, ordinal, &mut fan_out, context);
                 }
             }
-            fan_out.report(&topic, Some(view.into_input()), context);
+            let publish = Publish {
+                subscriptions: subscriptions.len(),
+                input: view.into_input(),
+            };
+            fan_out.report(&topic, accepted.id, Some(publish), context);
             self.send_copies(&mut fan_out, context);
             sent.push(Ok(accepted));
         }

@@ -6,18 +6,29 @@ use std::sync::Arc;
 use zonemq_filter::Message;
 
 use super::omission::Omission;
-use super::subscription::{Filter, FilterScope};
-use crate::ids::{QueueKey, SubscriptionId, TopicKey};
+use super::subscription::{Filter, FilterScope, Subscription};
+use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 
 /// Made in the group of the topic: at the publish, and when another group has acknowledged its copies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryReport {
     /// The topic of the message.
     pub topic: Arc<TopicKey>,
+    /// The id that the publisher was told.
+    pub message: MessageId,
     /// Present in the report of the publish itself.
-    pub published: Option<FilterInput>,
+    pub published: Option<Publish>,
     /// In order. A copy that waits for another group or for an HTTP endpoint has none yet.
     pub results: Vec<(SubscriptionId, CopyResult)>,
+}
+
+/// What only the publish knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Publish {
+    /// The confirmed subscriptions of the topic.
+    pub subscriptions: usize,
+    /// What their filters have read.
+    pub input: FilterInput,
 }
 
 /// What has happened to the copy for one subscription.
@@ -25,8 +36,8 @@ pub struct DeliveryReport {
 pub enum CopyResult {
     /// The subscriber has it.
     Delivered,
-    /// The filter policy does not match.
-    Filtered,
+    /// The filter policy of the subscription, as it was then, does not match.
+    Filtered(Arc<Subscription>),
     /// The subscribed queue has not taken it. One of the next two results follows.
     Rejected(Arc<QueueKey>, Rejection),
     /// The dead-letter queue of the subscription has it.

@@ -18,6 +18,9 @@ use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::table;
 
+/// The copies of a published message whose own events are shown.
+const MAX_FOLLOWED: usize = 10;
+
 #[derive(Args, Debug)]
 pub(crate) struct TraceArgs {
     /// Message id, as the response to the send contains it
@@ -62,6 +65,7 @@ struct Message {
     group_locked_until_millis: Option<u64>,
     sent_at_millis: u64,
     receive_count: u32,
+    dead_letter_source: Option<String>,
     log_offset: u32,
     log_bytes: u32,
 }
@@ -90,14 +94,17 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
         }
         (None, None) => return Err(Failure::usage("a message id is required")),
     };
-    let nodes = match view.named() {
-        Some(named) => ask_one_node(&view, named, id).await?,
-        None => ask_each_node(&view, id).await?,
-    };
+    let nodes = traces(&view, id).await?;
     if args.json {
         print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
-        output::styled_text(&render(&nodes));
+        let mut copies = Vec::new();
+        let events = life(&nodes).into_iter().filter(|it| it.event == "copied");
+        for event in events.take(MAX_FOLLOWED) {
+            let id = event.other_id.unwrap_or_default();
+            copies.push((event.queue, traces(&view, &id).await?));
+        }
+        output::styled_text(&render(&nodes, &copies));
     }
     if nodes.iter().all(|node| node.trace.is_none()) {
         return Err(Failure::Runtime(anyhow::anyhow!(
@@ -113,6 +120,13 @@ fn message_id(id: &str) -> Result<String, String> {
         Ok(id.to_owned())
     } else {
         Err("expected an id such as 123e4567-e89b-42d3-a456-426614174000".to_owned())
+    }
+}
+
+async fn traces(view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure> {
+    match view.named() {
+        Some(named) => ask_one_node(view, named, id).await,
+        None => ask_each_node(view, id).await,
     }
 }
 
@@ -155,7 +169,8 @@ async fn ask(client: Client, url: String, node: ViewedNode) -> Result<NodeTrace,
     })
 }
 
-fn render(nodes: &[NodeTrace]) -> String {
+/// The events of the message, those of its copies with the names of their queues, and its state on each node.
+fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
     let mut table = table::with_header([
         "node",
         "zone",
@@ -176,27 +191,40 @@ fn render(nodes: &[NodeTrace]) -> String {
         }
         table.add_row(row);
     }
-    format!("{table}\n{}\n{}", summary(nodes), life(nodes))
+    let mut parts = Vec::from_iter(timeline(nodes, "event"));
+    for (queue, copy) in copies {
+        parts.extend(timeline(copy, &format!("event of the copy in {queue}")));
+    }
+    parts.extend([summary(nodes), table.to_string()]);
+    parts.join("\n\n") + "\n"
 }
 
-/// What happened to the message, as all leaders have seen it.
-fn life(nodes: &[NodeTrace]) -> String {
+/// What happened to the message, as all nodes have seen it.
+fn life(nodes: &[NodeTrace]) -> Vec<TimelineEvent> {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
-    let mut events: Vec<&TimelineEvent> = traces().flat_map(|trace| &trace.life).collect();
-    if events.is_empty() {
-        return String::new();
-    }
-    // Stable: each node tells them in order.
-    events.sort_by_key(|event| event.at_millis);
-    let now = traces().map(|trace| trace.now_millis).max().unwrap_or(0);
-    let mut table = table::with_header(["seconds ago", "event"]);
-    for event in events {
+    let held = traces().find_map(|trace| {
+        let message = trace.message.as_ref()?;
+        let queue = message
+            .dead_letter_source
+            .as_ref()
+            .or(trace.queue.as_ref())?;
+        Some((message.sent_at_millis, queue.as_str()))
+    });
+    TimelineEvent::merged(traces().flat_map(|it| it.life.clone()).collect(), held)
+}
+
+/// A table of the events, if any are known.
+fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
+    let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
+    let (now, events) = (traces.map(|trace| trace.now_millis).max()?, life(nodes));
+    let mut table = table::with_header(["seconds ago", title]);
+    for event in &events {
         let ago = Duration::from_millis(now.saturating_sub(event.at_millis));
         let other = event.other_id.as_deref().map(|id| format!(": {id}"));
         let says = format!("{}{}", event.says, other.unwrap_or_default());
         table.add_row([format!("{:.1}", ago.as_secs_f64()), says]);
     }
-    format!("\n{table}\n")
+    (!events.is_empty()).then(|| table.to_string())
 }
 
 fn steps(entry: Option<&EntryPosition>) -> [String; 4] {
@@ -231,14 +259,14 @@ fn now(trace: &Trace) -> String {
             let copies = if copies.is_empty() {
                 copies
             } else {
-                format!("; copies in {copies}")
+                format!("; copies are now in {copies}")
             };
             format!("on its way to {}{copies}", trace.on_its_way_to.join(", "))
         }
         (None, _) if !trace.copies.is_empty() => {
-            format!("published; copies in {}", trace.copies.join(", "))
+            format!("copies are now in {}", trace.copies.join(", "))
         }
-        (None, Some(entry)) if entry.applied => "gone: deleted, expired or purged".to_owned(),
+        (None, Some(entry)) if entry.applied => "in no queue".to_owned(),
         (None, Some(_)) => "not applied yet".to_owned(),
         (None, None) => "not known".to_owned(),
     }
@@ -248,10 +276,12 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
     let on_disk = traces.clone().filter_map(|trace| trace.entry.as_ref());
     let on_disk = on_disk.filter(|entry| entry.durable).count();
-    let message = traces.clone().find_map(|trace| trace.message.as_ref());
+    let message = (traces.clone()).find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
+    let silent = nodes.len() - traces.clone().count();
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     let life = traces.flat_map(|it| &it.life);
+    let has_events = life.clone().next().is_some();
     let for_endpoints = if life.clone().any(|it| it.event == "queued") {
         " The console's page of the topic shows what HTTP endpoints have taken."
     } else {
@@ -259,25 +289,27 @@ fn summary(nodes: &[NodeTrace]) -> String {
     };
     let copied = life.filter(|it| it.event == "copied");
     let subscribers: BTreeSet<&str> = copied.map(|it| it.queue.as_str()).collect();
-    match message {
-        Some(message) => format!(
-            "On the disk of {on_disk} of {} nodes: {} bytes at byte {} of its entry.",
+    let whereabouts = match message {
+        Some((message, queue)) => format!(
+            "It is in {queue}. On the disk of {on_disk} of {} nodes: {} bytes at byte {} of its entry.",
             nodes.len(),
             message.log_bytes,
             message.log_offset
         ),
-        None if is_on_its_way => "It waits for another queue group: see `zonemq status`.".to_owned(),
+        None if is_on_its_way => {
+            "It waits for another queue group: see `zonemq status`.".to_owned()
+        }
         None if !subscribers.is_empty() => format!(
-            "Queues that got a copy: {}. Trace the id of a copy to see what became of it.{for_endpoints}",
+            "Queues that got a copy: {}.{for_endpoints}",
             Vec::from_iter(subscribers).join(", ")
         ),
-        None if has_copies => {
-            "Each copy has its own id, which `zonemq peek` shows.".to_owned()
-        }
-        None if on_disk > 0 => format!("No queue contains it.{for_endpoints}"),
-        None => "No queue contains it, and neither do the last entries of the log: it was deleted long ago, or \
-                 never sent."
-            .to_owned(),
+        None if has_copies => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
+        None if on_disk > 0 || has_events => format!("No queue contains it.{for_endpoints}"),
+        None => "No queue contains it, and neither do the last entries of the log.".to_owned(),
+    };
+    match silent {
+        0 => whereabouts,
+        _ => format!("{whereabouts} What only a node without an answer has seen is missing."),
     }
 }
 
@@ -317,6 +349,7 @@ mod tests {
             group_locked_until_millis: None,
             sent_at_millis: 500,
             receive_count: 2,
+            dead_letter_source: None,
             log_offset: 99,
             log_bytes: 12,
         };
@@ -336,10 +369,10 @@ mod tests {
         if let Some(trace) = &mut first.trace {
             trace.life.push(event(500, "sent to work"));
         }
-        let text = render(&[first, trace(false, None), silent]);
+        let text = render(&[first, trace(false, None), silent], &[]);
         for part in [
             "in flight for 30 s in work, received 2 times",
-            "gone: deleted",
+            "in no queue",
             "no answer",
             "On the disk of 1 of 3 nodes: 12 bytes at byte 99",
             "sent to work",

@@ -31,7 +31,7 @@ pub(crate) fn styled(text: &str) -> String {
 }
 
 /// Writes characters that control the terminal as JSON does, so that a text in JSON keeps its meaning.
-pub(super) fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for (at, character) in text.char_indices() {
         let controls = match character {

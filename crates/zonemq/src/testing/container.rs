@@ -20,7 +20,7 @@ use crate::files::durable_file;
 use crate::files::identity::identity_file;
 use crate::files::node_folder::{joined_file, store_folder, test_server_file};
 use crate::http::{self, Client};
-use crate::operate::trigger::running::{Triggers, service};
+use crate::operate::trigger::running::{Triggers, connection};
 use crate::operate::up::READY_LINE;
 use crate::options::service::GivenNames;
 use crate::options::topics::PRIVATE_NETWORKS;
@@ -177,8 +177,8 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
             addresses: vec![address],
         };
         plan.apply_file(&nodes).await?;
-        let service = service(&nodes.client, vec![http::url(address, "")], &region)?;
-        let _triggers = Triggers::check(plan.functions().mappings(), &service)
+        let connection = connection(&nodes.client, vec![http::url(address, "")], &region)?;
+        let _triggers = Triggers::check(plan.functions().mappings(), &connection)
             .await?
             .start();
         print_line!("{READY_LINE}");

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 
-use super::running::{Triggers, local_service};
+use super::running::{Triggers, local_connection};
 use crate::failure::Failure;
 use crate::files::{durable_file, lock};
 use crate::local::cluster::DataFolder;
@@ -41,8 +41,8 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
     let (folder, cluster) = DataFolder::existing(&args.data)?;
     let functions = durable_file::read_json(&folder.functions_file(), "is not valid")?;
     let functions: Functions = functions.context("the cluster has no functions")?;
-    let service = local_service(&folder, &cluster, None)?;
-    let triggers = Triggers::check(functions.mappings(), &service).await?;
+    let connection = local_connection(&folder, &cluster, None)?;
+    let triggers = Triggers::check(functions.mappings(), &connection).await?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let file = folder.functions_lock();
     let held = lock::take(&file).with_context(|| format!("{} cannot be locked", file.display()))?;

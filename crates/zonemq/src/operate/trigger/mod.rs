@@ -5,8 +5,10 @@
 //! 2. Triggers run in the process of the command (`running.rs`): `trigger`, `up`, `test` or the image's. `with` runs them
 //!    itself and not in its `up`, so that their requests take the same way as those of its command.
 //! 3. `up --detach` leaves a process for them (`detached.rs`).
+//! 4. The state of each function and its failed calls are posted to the nodes (`reports.rs`).
 
 pub(crate) mod detached;
+mod reports;
 pub(crate) mod running;
 
 use std::time::Duration;
@@ -14,9 +16,9 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use serde_json::Value;
-use zonemq_trigger::{Batching, FunctionUrl, Mapping, Service, Source};
+use zonemq_trigger::{Batching, FunctionUrl, Mapping, Source};
 
-use self::running::{Triggers, local_service, service};
+use self::running::{Connection, Triggers, connection, local_connection};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
@@ -100,9 +102,9 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
         timeout: args.timeout.map(|it| Duration::from_secs(it.into())),
     };
     mapping.check().map_err(Failure::usage)?;
-    let mut service = service_of(&args.cluster).await?;
-    service.region = region.unwrap_or(service.region);
-    let triggers = Triggers::check([(name.clone(), mapping)], &service).await?;
+    let mut connection = connection_of(&args.cluster).await?;
+    connection.sqs.region = region.unwrap_or(connection.sqs.region);
+    let triggers = Triggers::check([(None, mapping)], &connection).await?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     print_line!(
         "Calling {} with the messages of {name}. Stop it with Ctrl-C.",
@@ -123,7 +125,7 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
 }
 
 /// The node at `--endpoint` is asked first, and the other nodes after it has failed.
-async fn service_of(args: &ClusterArgs) -> Result<Service, Failure> {
+async fn connection_of(args: &ClusterArgs) -> Result<Connection, Failure> {
     if args.at.endpoint.is_none() {
         let (folder, cluster) = DataFolder::existing(&args.at.data.data)?;
         if folder.living(&cluster.nodes)?.is_empty() {
@@ -131,7 +133,7 @@ async fn service_of(args: &ClusterArgs) -> Result<Service, Failure> {
                 anyhow!("no node of the cluster is running: start it with `zonemq up`").into(),
             );
         }
-        return local_service(&folder, &cluster, None);
+        return local_connection(&folder, &cluster, None);
     }
     let view = View::of(args).await?;
     let named = view
@@ -141,5 +143,5 @@ async fn service_of(args: &ClusterArgs) -> Result<Service, Failure> {
     let others = view.nodes.iter().filter(|it| it.id != named.id);
     let endpoints = std::iter::once(named).chain(others).map(|it| it.url(""));
     let region = status["region"].as_str().unwrap_or("us-east-1");
-    service(&view.client, endpoints.collect(), region)
+    connection(&view.client, endpoints.collect(), region)
 }

@@ -1,4 +1,4 @@
-//! Runs triggers in this process, and prints what they report.
+//! Runs triggers in this process, and passes on what they report: to the terminal, and to the nodes.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,8 +7,9 @@ use anyhow::anyhow;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_keys::{AccessKey, Secret};
-use zonemq_trigger::{Mapping, Service, SqsError, StartError, Totals, Trigger};
+use zonemq_trigger::{Mapping, Notice, Service, SqsError, StartError, Totals, Trigger};
 
+use super::reports::{Poster, Reports};
 use crate::client::operator::local_client;
 use crate::failure::Failure;
 use crate::http::{self, Client};
@@ -19,60 +20,81 @@ use crate::terminal::output::print_error;
 /// The time for open calls when a server stops. Docker kills a container after twice as long.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// SQS at these endpoints, with the key and the trust of this client.
-pub(crate) fn service(
+/// The ways to a cluster.
+pub(crate) struct Connection {
+    pub(super) sqs: Service,
+    client: Client,
+    /// The URL of each node, for reports.
+    nodes: Vec<String>,
+}
+
+/// SQS at the URLs of these nodes, with the key and the trust of this client.
+pub(crate) fn connection(
     client: &Client,
-    endpoints: Vec<String>,
+    nodes: Vec<String>,
     region: &str,
-) -> Result<Service, Failure> {
+) -> Result<Connection, Failure> {
     // Even where any key is accepted, the signature names the region.
     let any_key = || AccessKey {
         id: ANY_KEY.to_owned(),
         secret: Secret::new(ANY_KEY.to_owned()),
     };
-    Ok(Service {
+    let sqs = Service {
         http: client.pool()?.clone(),
-        endpoints,
+        endpoints: nodes.clone(),
         key: client.key().cloned().unwrap_or_else(any_key),
         region: region.to_owned(),
         now: http::now,
-    })
+    };
+    let client = client.clone();
+    Ok(Connection { sqs, client, nodes })
 }
 
 /// SQS of a local cluster: at this `only` address, or else at its regional address and then at each node.
-pub(crate) fn local_service(
+pub(crate) fn local_connection(
     folder: &DataFolder,
     cluster: &Cluster,
     only: Option<SocketAddr>,
-) -> Result<Service, Failure> {
-    let nodes = cluster.nodes.iter().map(|node| node.api);
-    let all = router::running(folder, cluster).into_iter().chain(nodes);
-    let addresses = only.map_or_else(|| all.collect(), |it| vec![it]);
-    let endpoints = addresses.into_iter().map(|it| http::url(it, ""));
-    service(
-        &local_client(folder),
-        endpoints.collect(),
-        &cluster.service.region,
-    )
+) -> Result<Connection, Failure> {
+    let url = |address| http::url(address, "");
+    let nodes = cluster.nodes.iter().map(|node| url(node.api)).collect();
+    let mut all = connection(&local_client(folder), nodes, &cluster.service.region)?;
+    if only.is_some() {
+        all.sqs.endpoints.clear();
+    }
+    let first = only.or_else(|| router::running(folder, cluster));
+    all.sqs.endpoints.splice(..0, first.map(url));
+    Ok(all)
 }
 
-/// Triggers that can start, each with the name that begins its lines.
-pub(crate) struct Triggers(Vec<(String, Trigger)>);
+/// Triggers that can start.
+pub(crate) struct Triggers {
+    /// Each with the words that begin its lines.
+    all: Vec<(String, Trigger)>,
+    reports: watch::Sender<Reports>,
+    poster: Poster,
+    is_quiet: bool,
+}
 
 /// Triggers at work. They are cancelled if this is dropped.
 pub(crate) struct Running {
     stop: watch::Sender<bool>,
     tasks: JoinSet<Totals>,
+    /// Stops after the triggers, so that it posts their last calls.
+    poster: (watch::Sender<bool>, JoinSet<()>),
 }
 
 impl Triggers {
-    /// Fails if a queue does not exist, or does not fit the settings.
+    /// Fails if a queue does not exist, or does not fit the settings. A function without a name is known by its URL.
     pub(crate) async fn check(
-        mappings: impl IntoIterator<Item = (String, Mapping)>,
-        service: &Service,
+        mappings: impl IntoIterator<Item = (Option<String>, Mapping)>,
+        connection: &Connection,
     ) -> Result<Triggers, Failure> {
-        let mut triggers = Vec::new();
-        for (name, mapping) in mappings {
+        let (service, mut all, mut functions) = (&connection.sqs, Vec::new(), Vec::new());
+        for (function, mapping) in mappings {
+            let name = (function.as_ref())
+                .map_or_else(|| mapping.queue.clone(), |it| format!("function {it}"));
+            let function = function.unwrap_or_else(|| mapping.url.function_name());
             let caller = Client::trusting(&mapping.url.origin(), None)?
                 .pool()?
                 .clone();
@@ -88,23 +110,58 @@ impl Triggers {
                 )),
                 StartError::Setting(_) => Failure::Usage(format!("{name}: {error}")),
             })?;
-            triggers.push((name, trigger));
+            functions.push((function, trigger.queue_arn().to_owned()));
+            all.push((name, trigger));
         }
-        Ok(Triggers(triggers))
+        let reports = watch::Sender::new(Reports::of(functions.into_iter()));
+        let poster = Poster::new(
+            connection.client.clone(),
+            &connection.nodes,
+            reports.clone(),
+        );
+        Ok(Triggers {
+            all,
+            reports,
+            poster,
+            is_quiet: false,
+        })
+    }
+
+    /// Prints nothing if `is_quiet`.
+    pub(crate) fn quiet_if(self, is_quiet: bool) -> Triggers {
+        Triggers { is_quiet, ..self }
+    }
+
+    /// What will have gone wrong. It can still be read after the triggers have stopped.
+    pub(crate) fn reports(&self) -> watch::Receiver<Reports> {
+        self.reports.subscribe()
     }
 
     pub(crate) fn start(self) -> Running {
         let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
-        for (name, trigger) in self.0 {
+        let mut poster = (watch::Sender::new(false), JoinSet::new());
+        if !self.all.is_empty() {
+            poster.1.spawn(self.poster.run(poster.0.subscribe()));
+        }
+        for (at, (name, trigger)) in self.all.into_iter().enumerate() {
             let (stop, (sender, mut notices)) = (stop.subscribe(), mpsc::channel(1));
-            let printing = async move {
+            let (reports, is_quiet) = (self.reports.clone(), self.is_quiet);
+            let passing_on = async move {
                 while let Some(notice) = notices.recv().await {
-                    print_error!("{name}: {notice}");
+                    reports.send_modify(|it| it.note(at, &notice));
+                    // With some bad messages among good ones, it would double the lines.
+                    if !is_quiet && notice != Notice::Recovered {
+                        print_error!("{name}: {notice}");
+                    }
                 }
             };
-            tasks.spawn(async { tokio::join!(trigger.run(stop, sender), printing).0 });
+            tasks.spawn(async { tokio::join!(trigger.run(stop, sender), passing_on).0 });
         }
-        Running { stop, tasks }
+        Running {
+            stop,
+            tasks,
+            poster,
+        }
     }
 }
 
@@ -116,6 +173,9 @@ impl Running {
             each = self.tasks.join_all() => Some(each),
             () = limit => None,
         };
+        let (stop, poster) = self.poster;
+        stop.send_replace(true);
+        poster.join_all().await;
         for url in zonemq_trigger::busy_emulators() {
             print_error!(
                 "warning: the emulator at {url} still works on a call, and exits if another process calls it meanwhile: \

@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::operate::trigger::detached;
-use crate::operate::trigger::running::{Running, Triggers, local_service};
+use crate::operate::trigger::running::{Running, Triggers, local_connection};
 use crate::setup::queue_file::Functions;
 use crate::terminal::output::print_error;
 
@@ -33,8 +33,8 @@ pub(super) async fn start(
         &file,
         &serde_json::to_string(functions)?,
     )?;
-    let service = local_service(folder, cluster, None)?;
-    let triggers = Triggers::check(functions.mappings(), &service).await?;
+    let connection = local_connection(folder, cluster, None)?;
+    let triggers = Triggers::check(functions.mappings(), &connection).await?;
     if !args.detach {
         return Ok(Some(triggers.start()));
     }

@@ -3,6 +3,7 @@
 mod chaos;
 mod leftovers;
 pub(crate) mod runner;
+mod summary;
 mod surroundings;
 mod verdicts;
 
@@ -74,7 +75,7 @@ pub(crate) struct WithArgs {
     /// File with the KMS keys that queues and topics may name, as for `zonemq node`
     #[arg(long, value_name = "FILE")]
     kms_keys: Option<PathBuf>,
-    /// Print a line when a message is dropped, or a request names a queue or topic that does not exist [default: on]
+    /// Print a line when a message is dropped, or a request names a queue or topic that does not exist. If the command fails, say what is left in the queues [default: on]
     #[arg(long, value_name = "ON|OFF", env = "ZONEMQ_HINTS")]
     hints: Option<Switch>,
     #[command(flatten)]
@@ -167,6 +168,7 @@ impl WithArgs {
             functions,
             entry,
             self.port,
+            self.hints != Some(Switch::Off),
         )?)
     }
 }

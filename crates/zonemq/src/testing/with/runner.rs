@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -15,17 +15,19 @@ use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_node::{RegionalRouter, Traffic};
 
-use super::leftovers;
+use super::{leftovers, summary};
 use crate::client::chaos;
+use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::sdk_environment::{SdkEnvironment, command_for};
 use crate::local::temporary_cluster::TemporaryCluster;
 use crate::local::{launch, router};
-use crate::operate::trigger::running::{Triggers, local_service};
+use crate::operate::trigger::running::{Triggers, local_connection};
 use crate::setup::queue_file::Functions;
-use crate::terminal::output::print_error;
+use crate::terminal::output::{error_text, print_error};
 use crate::terminal::stop_signal::{Stop, StopSignal};
+use crate::terminal::style::escaped;
 
 /// Exit codes of shells if a command does not exist or cannot be run.
 const NOT_FOUND: u8 = 127;
@@ -46,6 +48,8 @@ pub(crate) struct Runner {
     entry: Entry,
     /// The port of the entry, unless it is a free one.
     port: Option<u16>,
+    /// Whether a failed command is followed by a summary.
+    gives_hints: bool,
     /// The process group of the last command that had one.
     group: Option<Pid>,
     pub(crate) stop: StopSignal,
@@ -91,6 +95,7 @@ impl Runner {
         functions: Functions,
         entry: Entry,
         port: Option<u16>,
+        gives_hints: bool,
     ) -> anyhow::Result<Runner> {
         let port = port.filter(|port| *port != 0);
         if let (Entry::FirstNode, Some(port)) = (&entry, port) {
@@ -104,6 +109,7 @@ impl Runner {
             requests_of_triggers: 0,
             entry,
             port,
+            gives_hints,
             group: None,
             stop,
         })
@@ -187,14 +193,28 @@ impl Runner {
             cluster,
             regional.unwrap_or(cluster.first_address()),
         )?;
-        let service = local_service(folder, cluster, regional)?;
-        let triggers = Triggers::check(self.functions.mappings(), &service)
-            .await?
-            .start();
-        let code = self.run_in(&environment, unattended).await;
+        let connection = local_connection(folder, cluster, regional)?;
+        let triggers = Triggers::check(self.functions.mappings(), &connection).await?;
+        let (reports, triggers) = (
+            triggers.reports(),
+            triggers.quiet_if(unattended.is_some()).start(),
+        );
+        let code = self.run_in(&environment, unattended.as_ref()).await;
         self.requests_of_triggers = triggers.stop_soon().await.unwrap_or_default().requests;
         if let Some(router) = router {
             router.shutdown().await;
+        }
+        if self.gives_hints && code.as_ref().is_ok_and(|code| *code != Some(0)) {
+            let functions = reports.borrow().summary();
+            let summary = summary::of(&View::local(folder, cluster)?, functions).await;
+            match (summary, unattended) {
+                (None, _) => {}
+                (Some(text), None) => error_text(&text),
+                // The exit code tells the result even without it.
+                (Some(text), Some(mut run)) => {
+                    drop(run.output.write_all(escaped(&text).as_bytes()));
+                }
+            }
         }
         code
     }
@@ -202,7 +222,7 @@ impl Runner {
     async fn run_in(
         &mut self,
         environment: &SdkEnvironment,
-        unattended: Option<Unattended>,
+        unattended: Option<&Unattended>,
     ) -> Result<Option<u8>, Failure> {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(Failure::usage("name a command after --"));
@@ -210,7 +230,7 @@ impl Runner {
         let mut command = command_for(program.as_ref());
         command.args(arguments);
         environment.apply(&mut command);
-        if let Some(Unattended { output, .. }) = &unattended {
+        if let Some(Unattended { output, .. }) = unattended {
             let shared = || {
                 output
                     .try_clone()
@@ -224,7 +244,7 @@ impl Runner {
         }
         match (command.spawn(), unattended) {
             (Ok(child), None) => self.wait(child).await.map(Some),
-            (Ok(child), Some(Unattended { limit, .. })) => self.wait_at_most(child, limit).await,
+            (Ok(child), Some(Unattended { limit, .. })) => self.wait_at_most(child, *limit).await,
             (Err(error), _) => {
                 print_error!("{} cannot be started: {error}", program.display());
                 Ok(Some(if error.kind() == ErrorKind::NotFound {

@@ -1,0 +1,164 @@
+//! The state of each function and its failed calls, as the process that calls it has reported them.
+//!
+//! They are kept in memory only. An error may quote a message, so it is for those who may see bodies.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use zonemq_admin::functions::{FailedCall, FunctionReport, FunctionState};
+use zonemq_admin::messages::TimelineEvent;
+use zonemq_queue::ids::MessageId;
+use zonemq_queue::time::Millis;
+
+use crate::http::url_query::message_id;
+
+/// A function is forgotten after three missed reports.
+const STATE_LIFETIME: Duration = Duration::from_secs(16);
+const MAX_FUNCTIONS: usize = 1_000;
+/// The oldest failed calls make room for new ones.
+const MAX_CALLS_BYTES: usize = 2 << 20;
+/// The error of a trigger with its ellipsis. No name or ARN is longer.
+const MAX_CHARACTERS: usize = 301;
+
+/// What this node has been told.
+#[derive(Debug, Default)]
+pub(crate) struct FunctionReports(Mutex<Reported>);
+
+#[derive(Debug, Default)]
+struct Reported {
+    /// By the ARN of the queue and the name, each with the time of its report.
+    states: BTreeMap<(String, String), (FunctionState, Instant)>,
+    calls: VecDeque<KeptCall>,
+    calls_bytes: usize,
+}
+
+#[derive(Debug)]
+struct KeptCall {
+    at: Millis,
+    queue: String,
+    says: String,
+    messages: Vec<MessageId>,
+}
+
+fn bounded(text: &str) -> String {
+    text.chars().take(MAX_CHARACTERS).collect()
+}
+
+impl KeptCall {
+    fn of(call: &FailedCall, now: Millis) -> KeptCall {
+        let (function, error) = (bounded(&call.function), bounded(&call.error));
+        let ids = call.message_ids.iter();
+        KeptCall {
+            at: Millis(now.0.saturating_sub(call.millis_ago)),
+            queue: bounded(call.queue_arn.rsplit(':').next().unwrap_or_default()),
+            says: format!("failed in the function {function}: {error}"),
+            messages: ids.filter_map(|id| message_id(id).ok()).collect(),
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let ids = self.messages.capacity() * size_of::<MessageId>();
+        size_of::<KeptCall>() + self.queue.capacity() + self.says.capacity() + ids
+    }
+}
+
+impl FunctionReports {
+    pub(super) fn add(&self, report: &FunctionReport, now: Millis) {
+        let mut all = self.0.lock();
+        all.states
+            .retain(|_, (_, at)| at.elapsed() < STATE_LIFETIME);
+        for function in &report.functions {
+            let state = FunctionState {
+                name: bounded(&function.name),
+                queue_arn: bounded(&function.queue_arn),
+                paused: function.paused.as_deref().map(bounded),
+                failing: function.failing.as_deref().map(bounded),
+            };
+            let key = (state.queue_arn.clone(), state.name.clone());
+            if all.states.len() < MAX_FUNCTIONS || all.states.contains_key(&key) {
+                all.states.insert(key, (state, Instant::now()));
+            }
+        }
+        for call in &report.failed_calls {
+            let call = KeptCall::of(call, now);
+            all.calls_bytes += call.bytes();
+            all.calls.push_back(call);
+            while all.calls_bytes > MAX_CALLS_BYTES
+                && let Some(oldest) = all.calls.pop_front()
+            {
+                all.calls_bytes -= oldest.bytes();
+            }
+        }
+    }
+
+    pub(super) fn states(&self) -> Vec<FunctionState> {
+        let all = self.0.lock();
+        let states = all.states.values();
+        let current = states.filter(|(_, at)| at.elapsed() < STATE_LIFETIME);
+        current.map(|(state, _)| state.clone()).collect()
+    }
+
+    /// The failed calls with this message.
+    pub(super) fn timeline_of(&self, id: MessageId) -> Vec<TimelineEvent> {
+        let all = self.0.lock();
+        let calls = all.calls.iter().filter(|it| it.messages.contains(&id));
+        let event = |call: &KeptCall| TimelineEvent {
+            at_millis: call.at.0,
+            event: TimelineEvent::FAILED.to_owned(),
+            queue: call.queue.clone(),
+            says: call.says.clone(),
+            other_id: None,
+        };
+        calls.map(event).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(id: u128, error: &str) -> FunctionReport {
+        let call = FailedCall {
+            function: "charge".to_owned(),
+            queue_arn: "arn:aws:sqs:r:1:orders".to_owned(),
+            message_ids: vec![MessageId(id).to_string()],
+            error: error.to_owned(),
+            millis_ago: 100,
+        };
+        FunctionReport {
+            functions: Vec::new(),
+            failed_calls: vec![call],
+        }
+    }
+
+    #[test]
+    fn failed_calls_take_bounded_memory_and_the_latest_stay() {
+        let (reports, error) = (FunctionReports::default(), "é".repeat(1_000));
+        for id in 0..10_000 {
+            reports.add(&failure(id, &error), Millis(500));
+        }
+        assert!(reports.0.lock().calls_bytes <= MAX_CALLS_BYTES);
+        assert_eq!(reports.timeline_of(MessageId(0)), []);
+        let [last] = &reports.timeline_of(MessageId(9_999))[..] else {
+            panic!("one call has failed with this message")
+        };
+        let says = format!("failed in the function charge: {}", "é".repeat(301));
+        assert_eq!((last.at_millis, &*last.queue), (400, "orders"));
+        assert_eq!(last.says, says);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn function_is_forgotten_when_its_reports_end() {
+        let reports = FunctionReports::default();
+        let report = FunctionReport {
+            functions: vec![FunctionState::default()],
+            failed_calls: Vec::new(),
+        };
+        reports.add(&report, Millis(0));
+        assert_eq!(reports.states(), report.functions);
+        tokio::time::advance(STATE_LIFETIME).await;
+        assert_eq!(reports.states(), []);
+    }
+}

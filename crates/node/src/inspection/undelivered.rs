@@ -1,0 +1,87 @@
+//! `/admin/undelivered`: the published messages that subscribers have not got, summed up from the events of this node.
+//! These outlast a deleted topic, so the sums still hold after a test has cleaned up.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use zonemq_admin::messages::{MissedCopies, Undelivered};
+use zonemq_queue::ids::{MessageId, TopicKey};
+use zonemq_world::World;
+
+use super::context::InspectionContext;
+use super::message_timeline::{not_delivered, subscriber};
+use crate::statistics::message_events::{EventKind, MessageEvent};
+
+/// Of topics, and of the subscribers of each.
+const MAX_LISTED: usize = 100;
+
+#[derive(Default)]
+struct Sums {
+    topics: BTreeMap<Arc<TopicKey>, Undelivered>,
+    /// The last publish, which the events of its subscribers follow, and whether any has taken it.
+    current: Option<(MessageId, Arc<TopicKey>, bool)>,
+}
+
+impl Sums {
+    fn add(&mut self, event: &MessageEvent) {
+        match (&event.kind, &event.queue, &self.current) {
+            (
+                EventKind::Published {
+                    message,
+                    topic,
+                    is_taken,
+                    ..
+                },
+                ..,
+            ) => {
+                let sum = self.topics.entry(topic.clone()).or_default();
+                sum.published += 1;
+                if !is_taken {
+                    sum.untaken += 1;
+                    sum.last_untaken = Some(message.to_string());
+                    sum.why_untaken.clear();
+                }
+                self.current = Some((*message, topic.clone(), *is_taken));
+            }
+            (EventKind::NotCopied { original, why }, Some(queue), Some((id, topic, is_taken)))
+                if original == id =>
+            {
+                let sum = self.topics.entry(topic.clone()).or_default();
+                let (name, says) = (subscriber(queue), not_delivered(queue, why));
+                if !is_taken && sum.why_untaken.len() < MAX_LISTED {
+                    sum.why_untaken.push(says.clone());
+                }
+                if sum.subscribers.len() < MAX_LISTED || sum.subscribers.contains_key(&name) {
+                    let missed: &mut MissedCopies = sum.subscribers.entry(name).or_default();
+                    (missed.count, missed.last) = (missed.count + 1, says);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn into_list(self) -> Vec<Undelivered> {
+        let all = self.topics.into_iter().map(|(topic, sum)| Undelivered {
+            topic: topic.name.clone(),
+            ..sum
+        });
+        all.filter(|it| it.untaken > 0 || !it.subscribers.is_empty())
+            .take(MAX_LISTED)
+            .collect()
+    }
+}
+
+/// `GET /admin/undelivered`
+pub(super) async fn here(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
+    let replicas = node.groups.with_queues();
+    let sum_up = move || {
+        let mut sums = Sums::default();
+        for replica in replicas {
+            replica.message_counters.events.for_each(|it| sums.add(it));
+        }
+        sums.into_list()
+    };
+    Json(node.world.compute(sum_up).await.unwrap_or_default())
+}

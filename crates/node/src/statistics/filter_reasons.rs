@@ -1,0 +1,68 @@
+//! Says why a filter has rejected a message, within a budget of time and memory.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use zonemq_queue::time::Millis;
+use zonemq_queue::topics::report::FilterInput;
+use zonemq_queue::topics::subscription::Filter;
+
+/// Explaining a filter costs more than evaluating it.
+const MAX_PER_SECOND: usize = 1_000;
+/// Different sentences that events can refer to.
+const MAX_REASONS: usize = 1_000;
+const MAX_CHARACTERS: usize = 300;
+
+/// The sentences in use. They name keys of filters and no values of messages, so many messages share one.
+#[derive(Debug, Default)]
+pub(super) struct FilterReasons {
+    known: BTreeSet<Arc<str>>,
+    /// The current second, and the explanations in it.
+    spent: (u64, usize),
+}
+
+impl FilterReasons {
+    /// `None` if the budget is spent.
+    pub(super) fn explain(
+        &mut self,
+        now: Millis,
+        input: &FilterInput,
+        filter: &Filter,
+    ) -> Option<Arc<str>> {
+        self.admit(now, || input.omission_by(filter).to_string())
+    }
+
+    fn admit(&mut self, now: Millis, reason: impl FnOnce() -> String) -> Option<Arc<str>> {
+        if self.spent.0 != now.as_seconds() {
+            self.spent = (now.as_seconds(), 0);
+            self.known.retain(|it| Arc::strong_count(it) > 1);
+        }
+        if self.spent.1 == MAX_PER_SECOND {
+            return None;
+        }
+        self.spent.1 += 1;
+        let reason: String = reason().chars().take(MAX_CHARACTERS).collect();
+        if self.known.len() < MAX_REASONS && !self.known.contains(&*reason) {
+            self.known.insert(Arc::from(&*reason));
+        }
+        self.known.get(&*reason).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reasons_are_bounded_in_each_second_and_in_number() {
+        let mut reasons = FilterReasons::default();
+        let in_use: Vec<_> = (0..=MAX_PER_SECOND)
+            .filter_map(|n| reasons.admit(Millis(0), || n.to_string()))
+            .collect();
+        assert_eq!(in_use.len(), MAX_PER_SECOND);
+        assert_eq!(reasons.admit(Millis(1_000), || "new".to_owned()), None);
+        assert!(reasons.admit(Millis(1_000), || "7".to_owned()).is_some());
+        drop(in_use);
+        assert!(reasons.admit(Millis(2_000), || "new".to_owned()).is_some());
+    }
+}

@@ -1,0 +1,264 @@
+//! Keeps the state of each function and its failed calls, and posts them to the nodes, for the console and `trace`.
+//! Deliveries never wait for a post, and go on if nodes refuse it.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use ::http::Method;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use zonemq_admin::functions::{FUNCTIONS_PATH, FailedCall, FunctionReport, FunctionState};
+use zonemq_trigger::{Notice, one_line};
+
+use crate::http::Client;
+
+/// Without news, the states are posted so often. Nodes forget them after three such times.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+/// News within this time share a post.
+const PAUSE: Duration = Duration::from_millis(100);
+/// A node of an earlier release, or one that wants the operator's signature, is asked again after this time.
+const AFTER_REFUSAL: Duration = Duration::from_mins(1);
+/// Of the calls that wait for a post, as JSON. A node takes twice as much.
+const MAX_WAITING_BYTES: usize = 1 << 20;
+
+/// What has gone wrong in the functions of this process.
+#[derive(Debug, Default)]
+pub(crate) struct Reports {
+    functions: Vec<Function>,
+    /// Failed calls that no node knows yet, each with its time and its size.
+    waiting: VecDeque<(FailedCall, Instant, usize)>,
+    waiting_bytes: usize,
+    /// Calls that were before those.
+    gone: usize,
+}
+
+#[derive(Debug, Default)]
+struct Function {
+    state: FunctionState,
+    failed_calls: u64,
+    /// It stays after a success.
+    last_error: String,
+}
+
+impl Reports {
+    /// For functions with these names and ARNs of queues.
+    pub(super) fn of(functions: impl Iterator<Item = (String, String)>) -> Reports {
+        let functions = functions.map(|(name, queue_arn)| Function {
+            state: FunctionState {
+                name,
+                queue_arn,
+                ..FunctionState::default()
+            },
+            ..Function::default()
+        });
+        Reports {
+            functions: functions.collect(),
+            ..Reports::default()
+        }
+    }
+
+    /// Takes note of what the trigger of the function at this position has told.
+    pub(super) fn note(&mut self, at: usize, notice: &Notice) {
+        let function = &mut self.functions[at];
+        let (ids, error) = match notice {
+            Notice::BatchFailed { failed, reason, .. } => (failed.clone(), one_line(reason)),
+            Notice::AttemptFailed { copy, reason, .. } => (vec![copy.clone()], one_line(reason)),
+            Notice::Paused(reason) => return function.state.paused = Some(one_line(reason)),
+            Notice::Resumed => return function.state.paused = None,
+            Notice::Recovered => return function.state.failing = None,
+            _ => return,
+        };
+        function.failed_calls += 1;
+        function.last_error.clone_from(&error);
+        function.state.failing = Some(error.clone());
+        let call = FailedCall {
+            function: function.state.name.clone(),
+            queue_arn: function.state.queue_arn.clone(),
+            message_ids: ids,
+            error,
+            millis_ago: 0,
+        };
+        let bytes = serde_json::to_vec(&call).map_or(0, |json| json.len());
+        self.waiting.push_back((call, Instant::now(), bytes));
+        self.waiting_bytes += bytes;
+        while self.waiting_bytes > MAX_WAITING_BYTES {
+            self.forget_until(self.gone + 1);
+        }
+    }
+
+    /// Drops waiting calls until `count` are gone in all.
+    fn forget_until(&mut self, count: usize) {
+        while self.gone < count
+            && let Some((.., bytes)) = self.waiting.pop_front()
+        {
+            self.waiting_bytes -= bytes;
+            self.gone += 1;
+        }
+    }
+
+    fn report(&self) -> FunctionReport {
+        let calls = self.waiting.iter().map(|(call, at, _)| FailedCall {
+            millis_ago: u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX),
+            ..call.clone()
+        });
+        FunctionReport {
+            functions: self.functions.iter().map(|it| it.state.clone()).collect(),
+            failed_calls: calls.collect(),
+        }
+    }
+
+    /// One sentence for each function that has failed, and for each that is paused.
+    pub(crate) fn summary(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for function in &self.functions {
+            let (name, error) = (&function.state.name, &function.last_error);
+            match function.failed_calls {
+                0 => {}
+                1 => lines.push(format!("1 call of the function {name} failed: {error}")),
+                count => lines.push(format!(
+                    "{count} calls of the function {name} failed, the last with: {error}"
+                )),
+            }
+            if let Some(why) = &function.state.paused {
+                lines.push(format!("the function {name} is paused, because {why}"));
+            }
+        }
+        lines
+    }
+}
+
+/// Posts the states to all nodes, so that each console has them, and each failed call to one, so that a trace has it once.
+pub(super) struct Poster {
+    client: Client,
+    nodes: Vec<Target>,
+    reports: watch::Sender<Reports>,
+}
+
+struct Target {
+    url: String,
+    has_taken_last_post: bool,
+    not_before: Instant,
+}
+
+impl Poster {
+    /// For the nodes at these URLs.
+    pub(super) fn new(client: Client, nodes: &[String], reports: watch::Sender<Reports>) -> Poster {
+        let nodes = nodes.iter().map(|node| Target {
+            url: format!("{node}{FUNCTIONS_PATH}"),
+            has_taken_last_post: false,
+            not_before: Instant::now(),
+        });
+        Poster {
+            client,
+            nodes: nodes.collect(),
+            reports,
+        }
+    }
+
+    /// Posts news until `stop` is true or its sender is gone, and then the calls that still wait.
+    pub(super) async fn run(mut self, mut stop: watch::Receiver<bool>) {
+        let mut news = self.reports.subscribe();
+        loop {
+            news.mark_unchanged();
+            self.post().await;
+            let has_work = self.has_work();
+            let next = async {
+                sleep(PAUSE).await;
+                if !has_work {
+                    let _ = timeout(HEARTBEAT, news.changed()).await;
+                }
+            };
+            tokio::select! {
+                () = next => {}
+                _ = stop.wait_for(|it| *it) => break,
+            }
+        }
+        if self.has_work() {
+            self.post().await;
+        }
+    }
+
+    /// Whether calls wait, and a node would take them.
+    fn has_work(&self) -> bool {
+        !self.reports.borrow().waiting.is_empty()
+            && self.nodes.iter().any(|it| it.has_taken_last_post)
+    }
+
+    async fn post(&mut self) {
+        let (mut report, gone) = {
+            let reports = self.reports.borrow();
+            (reports.report(), reports.gone + reports.waiting.len())
+        };
+        // A report has only texts and numbers.
+        let json = |report: &FunctionReport| serde_json::to_string(report).unwrap_or_default();
+        let mut whole = json(&report);
+        report.failed_calls.clear();
+        let keeper = self.nodes.iter().position(|it| it.has_taken_last_post);
+        let mut posts = JoinSet::new();
+        for (at, node) in self.nodes.iter().enumerate() {
+            if node.not_before <= Instant::now() {
+                let body = if keeper == Some(at) {
+                    std::mem::take(&mut whole)
+                } else {
+                    json(&report)
+                };
+                let (client, url) = (self.client.clone(), node.url.clone());
+                posts.spawn(async move { (at, client.send(Method::POST, &url, body).await) });
+            }
+        }
+        for (at, response) in posts.join_all().await {
+            let (node, status) = (&mut self.nodes[at], response.ok().map(|it| it.status));
+            node.has_taken_last_post = status.is_some_and(|it| it.is_success());
+            if status.is_some_and(|it| it.is_client_error()) {
+                node.not_before = Instant::now() + AFTER_REFUSAL;
+            }
+            if node.has_taken_last_post && keeper == Some(at) {
+                self.reports.send_if_modified(|reports| {
+                    reports.forget_until(gone);
+                    false
+                });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reports() -> Reports {
+        Reports::of([("charge".to_owned(), "arn".to_owned())].into_iter())
+    }
+
+    fn failure(reason: &str) -> Notice {
+        Notice::BatchFailed {
+            failed: vec!["id".to_owned()],
+            of: 1,
+            reason: reason.to_owned(),
+        }
+    }
+
+    #[test]
+    fn calls_that_no_node_takes_are_bounded_and_still_counted() {
+        let (mut reports, failure) = (reports(), failure(&"\u{1b}".repeat(400)));
+        for _ in 0..1_000 {
+            reports.note(0, &failure);
+        }
+        let json = serde_json::to_string(&reports.report()).unwrap();
+        assert!(json.len() < MAX_WAITING_BYTES * 11 / 10, "{}", json.len());
+        assert!(reports.summary()[0].starts_with("1000 calls of the function charge failed"));
+    }
+
+    #[test]
+    fn success_ends_the_failing_state_and_keeps_the_error_for_the_summary() {
+        let mut reports = reports();
+        reports.note(0, &failure("no\ncard"));
+        let failing = |reports: &Reports| reports.report().functions.remove(0).failing;
+        assert_eq!(failing(&reports).as_deref(), Some("no card"));
+        reports.note(0, &Notice::Recovered);
+        assert_eq!(failing(&reports), None);
+        let summary = ["1 call of the function charge failed: no card"];
+        assert_eq!(reports.summary(), summary);
+    }
+}
