@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import tarfile
 
+import dockerfile
 import pytest
 from guest import ROOT, boot
 
@@ -24,8 +25,12 @@ def guest(tmp_path_factory):
         archive.add(debian, "zonemq.deb")
         archive.add(image, "image.tar.gz")
         archive.add(ROOT / "packaging", "packaging")
-    with boot(folder / "files.tar", folder) as guest:
+        archive.add(ROOT / "tests/packages/hook.py", "hook.py")
+    # The guest can fetch nothing, so its base image already has what the Dockerfile installs.
+    base = dockerfile.with_downloads(ROOT / "packaging/localstack")[0].root
+    subprocess.run(["tar", "-cf", folder / "base.tar", "-C", base, "."], check=True)
+    with boot([folder / "files.tar", folder / "base.tar"], folder) as guest:
         assert guest("ls /sys/class/net | grep -v docker") == "lo"
-        guest("apt-get install --yes /opt/zonemq.deb")
+        guest("apt-get install --yes --no-install-recommends /opt/zonemq.deb")
         guest("docker load --input /opt/image.tar.gz")
         yield guest

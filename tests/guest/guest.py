@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import socket
 import subprocess
 import time
@@ -70,6 +71,11 @@ class Guest:
             pass
 
 
+def code_blocks(page: str, kind: str) -> list[str]:
+    """The blocks of this kind in a page of the manual."""
+    return re.findall(rf"(?ms)^```{kind}\n(.*?)^```", (ROOT / "docs" / page).read_text())
+
+
 def accelerator() -> str:
     """KVM, or else emulation. Some virtual machines have /dev/kvm, but no processor for it."""
     flags = set(pathlib.Path("/proc/cpuinfo").read_text().split())
@@ -77,8 +83,11 @@ def accelerator() -> str:
 
 
 @contextlib.contextmanager
-def boot(archive: pathlib.Path, folder: pathlib.Path) -> Iterator[Guest]:
-    """Starts a guest that has the files of a tar archive in /opt, and logs into the folder."""
+def boot(archives: list[pathlib.Path], folder: pathlib.Path) -> Iterator[Guest]:
+    """Starts a guest that logs into the folder.
+
+    It has the files of the first tar archive in /opt, and the second one as the disk /dev/vdc.
+    """
     console = folder / "console.log"
     # Changes to the disk go to a temporary file, which qemu removes.
     disk = "if=virtio,format=raw,snapshot=on,file="
@@ -86,10 +95,10 @@ def boot(archive: pathlib.Path, folder: pathlib.Path) -> Iterator[Guest]:
     command = [
         *("setpriv", "--pdeathsig=KILL", "nice", "qemu-system-x86_64", "-accel", accelerator()),
         *("-nodefaults", "-no-user-config", "-nic", "none", "-display", "none"),
-        *("-m", "2G", "-smp", "2", "-device", "virtio-rng-pci"),
+        *("-m", "4G", "-smp", "2", "-device", "virtio-rng-pci"),
         *("-kernel", f"{SYSTEM}/kernel", "-initrd", f"{SYSTEM}/initrd"),
         *("-append", "root=/dev/vda rw console=ttyS0", "-serial", f"file:{console}"),
-        *("-drive", f"{disk}{SYSTEM}/disk", "-drive", f"{disk}{archive}"),
+        *(word for it in (SYSTEM / "disk", *archives) for word in ("-drive", f"{disk}{it}")),
         *("-chardev", f"socket,id=agent,fd={theirs.fileno()}", "-device", "virtio-serial-pci"),
         *("-device", "virtserialport,chardev=agent,name=agent"),
     ]

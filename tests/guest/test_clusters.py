@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 import yaml
-from guest import ROOT
+from guest import ROOT, code_blocks
 from sqs_client import Queue, wait_until_healthy
 
 NODES = (1, 2, 3)
@@ -27,7 +27,7 @@ class Cluster:
         return f"docker exec {self.containers(node)} {command}"
 
     def status_inside(self, node):
-        return self.inside(node, "zonemq status --endpoint http://127.0.0.1:9324")
+        return self.inside(node, "zonemq status")
 
     def status_outside(self, node):
         return f"zonemq status --endpoint http://127.0.0.1:{PORTS[node]}"
@@ -73,11 +73,10 @@ class Cluster:
 
 class Compose(Cluster):
     def containers(self, *nodes):
-        return " ".join(f"packaging_zonemq-{node}_1" for node in nodes)
+        return " ".join(f"packaging-zonemq-{node}-1" for node in nodes)
 
     def __call__(self, command):
-        files = "--file /opt/packaging/compose.yaml --file /opt/override.yaml"
-        return self.guest(f"COMPOSE_HTTP_TIMEOUT=300 docker-compose {files} {command}")
+        return self.guest(f"docker compose --file /opt/packaging/compose.yaml {command}")
 
     def remove_volumes(self, *nodes):
         volumes = " ".join(f"packaging_zone-{'abc'[node - 1]}" for node in nodes)
@@ -91,11 +90,7 @@ class TestCompose:
     @staticmethod
     def compose(guest):
         compose = Compose(guest)
-        # Four health checks would take most of an emulated processor. test_image.py has one.
-        services = [*(f"zonemq-{node}" for node in NODES), "regional"]
-        override = {"services": {name: {"healthcheck": {"disable": True}} for name in services}}
-        guest(f"echo '{json.dumps(override)}' >/opt/override.yaml")
-        compose("--profile regional up --detach")
+        compose("--profile regional up --wait")
         yield compose
         guest("docker stop --time 0 $(docker ps --quiet)")
         guest(f"for node in {compose.containers(*NODES)}; do docker logs --tail 30 $node; done")
@@ -107,6 +102,15 @@ class TestCompose:
         queue.send(PORTS[2])
         compose.wait_for_replication()
         return queue
+
+    def test_the_step_of_the_manual_opens_the_console(self, compose):
+        guest, console = compose.guest, "curl --silent http://localhost:9324/console"
+        assert "ZONEMQ_ADMIN_FROM" in guest(console)
+        (step,) = (it for it in code_blocks("containers.md", "text") if "ADMIN_FROM" in it)
+        guest(f"cd /opt; {step}")
+        assert "<title>zonemq console" in guest.until(f"{console} --fail")
+        guest.until("curl --silent --fail http://localhost:9324/admin/queues")
+        compose("up --wait")
 
     def test_the_cluster_serves_while_the_zone_of_the_leader_is_down(self, compose, queue):
         leader = compose.status_of(1)["leader"]
@@ -167,7 +171,7 @@ class TestCompose:
 
         guest(f"docker kill {removed}")
         compose.wait_for_report(compose.status_inside(1), "without a majority")
-        recover = "zonemq recover --yes --destroyed n2,n3 --endpoint http://127.0.0.1:9324"
+        recover = "zonemq recover --yes --destroyed n2,n3"
         guest(compose.inside(1, recover))
         start_and_wait_for_exits()
         queue.assert_has_all_messages(PORTS[1])

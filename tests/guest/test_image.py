@@ -1,9 +1,12 @@
 """The image under Docker: the one of `scripts/package`, and the one of the Dockerfile."""
 
+import datetime
+import itertools
+import json
 import re
 
 import pytest
-from guest import ROOT
+from guest import ROOT, code_blocks
 from sqs_client import Queue, wait_until_healthy
 
 PORT = 9324
@@ -31,6 +34,43 @@ def build_from_dockerfile(guest):
     guest(f"docker tag base {build}; docker tag base:nonroot {run}")
     guest("cd /opt/packaging; docker build --network none --tag built .")
     return "built"
+
+
+@pytest.fixture(params=["classic", "containerd"])
+def image_store(guest, request):
+    """Docker with one of its two stores. Each has its own images."""
+    if request.param == "containerd":
+        settings = json.dumps({"features": {"containerd-snapshotter": True}})
+        guest(f"echo '{settings}' >/etc/docker/daemon.json; systemctl restart docker")
+        assert "io.containerd.snapshotter" in guest("docker info")
+    yield
+    guest.attempt("docker logs queues; docker rm --force queues; docker volume rm data")
+    if request.param == "containerd":
+        guest("rm /etc/docker/daemon.json; systemctl restart docker")
+
+
+def test_the_first_commands_of_the_manual_work_and_an_idle_container_is_rarely_checked(
+    guest, image_store
+):
+    load, run, *inside = code_blocks("containers.md", "text")[0].splitlines()
+    assert "zonemq:latest" in guest(re.sub(r"\S+$", "/opt/image.tar.gz", load))
+    guest(run)
+    health = "docker inspect --format '{{json .State.Health}}' queues"
+    guest.until(health, lambda it: json.loads(it)["Status"] == "healthy")
+    assert "one pair of shoes" in guest(" && ".join(inside))
+    assert "<title>zonemq console" in guest("curl --silent --fail http://localhost:9324/console")
+
+    def passed(state):
+        starts = [it["Start"] for it in json.loads(state)["Log"] if it["ExitCode"] == 0]
+        return [datetime.datetime.fromisoformat(it) for it in starts]
+
+    checks = passed(guest.until(health, lambda it: len(passed(it)) >= 3))
+    assert all((b - a).total_seconds() >= 10 for a, b in itertools.pairwise(checks))
+
+
+def test_another_user_is_told_who_owns_the_volume(guest):
+    code, output = guest.attempt("docker run --rm --user 1000 zonemq")
+    assert code == 1 and "belongs to the user 65532" in output
 
 
 @pytest.fixture(params=["package", "Dockerfile"])

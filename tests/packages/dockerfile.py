@@ -101,8 +101,8 @@ def apply(image, context, program, instruction, rest):
             raise NotImplementedError(f"{instruction} {rest}")
 
 
-def build(context, program, root):
-    """Builds the image into the new folder `root`. `program` stands for the stage of that name."""
+def with_downloads(context):
+    """The image after its last step that downloads, and the remaining steps."""
     steps = last_stage(context / "Dockerfile")
     downloads = 1 + max(at for at, (_, rest) in enumerate(steps) if " install " in rest)
     copied = [(context / it.split()[0]).read_text() for by, it in steps[:downloads] if by == "COPY"]
@@ -115,10 +115,16 @@ def build(context, program, root):
     image = Image(kept / "root")
     for instruction, rest in steps[:downloads]:
         if not is_kept or instruction not in ("FROM", "RUN", "COPY"):
-            apply(image, context, program, instruction, rest)
+            apply(image, context, None, instruction, rest)
     (kept / recipe).touch()
+    return image, steps[downloads:]
+
+
+def build(context, program, root):
+    """Builds the image into the new folder `root`. `program` stands for the stage of that name."""
+    image, steps = with_downloads(context)
     run("cp", "--archive", image.root, root)
     image.root = root
-    for step in steps[downloads:]:
+    for step in steps:
         apply(image, context, program, *step)
     return image
