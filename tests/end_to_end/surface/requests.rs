@@ -56,6 +56,13 @@ const REQUESTS: &[(&str, &str, &str)] = &[
         r#"{"topic": {"account": "000000000000", "region": "us-east-1", "name": "our-events"},
             "message": "{\"kind\": \"paid\"}"}"#,
     ),
+    ("GET", "/admin/undelivered", ""),
+    (
+        "POST",
+        "/admin/functions",
+        r#"{"functions": [{"name": "f", "queue_arn": "q", "paused": "down", "failing": "error"}]}"#,
+    ),
+    ("GET", "/admin/functions", ""),
     ("GET", "/admin/events", ""),
     ("GET", "/admin/correlations/STORY", ""),
     ("GET", "/admin/queues", ""),
