@@ -36,6 +36,8 @@ pub struct FailedCall {
     /// The ids that they have in the queue.
     pub message_ids: Vec<String>,
     pub error: String,
+    /// Whether it was the last attempt with the message of a topic.
+    pub is_dropped: bool,
     /// An age, since the clocks of the caller and the node may differ.
     pub millis_ago: u64,
 }

@@ -228,7 +228,8 @@ async function ask() {
   const [queues, topics, { functions }] = await Promise.all([
     get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
     get("/admin/topics?partial=true"),
-    get("/admin/functions"),
+    // Behind a load balancer, a node of an earlier release may answer.
+    get("/admin/functions").catch(() => ({ functions: [] })),
   ]);
   return { queues, topics, functions, search };
 }

@@ -176,7 +176,7 @@ impl Delivery {
     }
 
     async fn settle(&self, queue: &Description, records: Vec<Record>, outcome: &Outcome) -> Totals {
-        let of = records.len();
+        let (of, at) = (records.len(), Instant::now().into_std());
         let (failed, mut done): (Vec<_>, Vec<_>) = records
             .into_iter()
             .partition(|it| outcome.has_failed(&it.id));
@@ -193,6 +193,7 @@ impl Delivery {
             (Some(_), Source::Queue(_)) => Some(Notice::BatchFailed {
                 failed: failed.iter().map(|it| it.id.clone()).collect(),
                 of,
+                at,
                 reason,
             }),
             (Some(only), Source::Topic) => {
@@ -206,6 +207,7 @@ impl Delivery {
                 Some(Notice::AttemptFailed {
                     id,
                     copy: only.id_in_queue.clone(),
+                    at,
                     attempt,
                     retry_in,
                     reason,

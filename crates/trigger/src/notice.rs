@@ -1,7 +1,7 @@
 //! What a trigger tells its user, each time in one line. Pure.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The error of a function can contain a whole message.
 const MAX_REASON_CHARACTERS: usize = 300;
@@ -15,6 +15,8 @@ pub enum Notice {
         /// Their ids.
         failed: Vec<String>,
         of: usize,
+        /// The end of the call, before the others were deleted.
+        at: Instant,
         reason: String,
     },
     /// A message of a topic has failed. Without `retry_in`, it is dropped.
@@ -23,6 +25,8 @@ pub enum Notice {
         id: String,
         /// The id of its copy in the queue of the function.
         copy: String,
+        /// The end of the call, before the message was hidden or deleted.
+        at: Instant,
         attempt: u32,
         retry_in: Option<Duration>,
         reason: String,
@@ -41,12 +45,21 @@ pub enum Notice {
     Resumed,
     /// A call has succeeded after a failed one.
     Recovered,
+    /// The trigger has stopped while nothing could be delivered, however briefly.
+    StoppedInPause(String),
+}
+
+impl Notice {
+    /// Whether a person wants a line for it. The others only complete the state of the function.
+    pub fn is_news(&self) -> bool {
+        !matches!(self, Notice::Recovered | Notice::StoppedInPause(_))
+    }
 }
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Notice::BatchFailed { failed, of, reason } => {
+            Notice::BatchFailed { failed, of, reason, .. } => {
                 let (failed, first) = (failed.len(), failed.first().map_or("", String::as_str));
                 let which = if failed == 1 { "" } else { "the first is " };
                 let noun = if *of == 1 { "message" } else { "messages" };
@@ -73,7 +86,7 @@ impl fmt::Display for Notice {
                 "warning: the window is not shorter than the queue's visibility timeout, so a batch can have a message \
                  several times: raise VisibilityTimeout",
             ),
-            Notice::Paused(reason) => write!(f, "paused, because {}", one_line(reason)),
+            Notice::Paused(reason) | Notice::StoppedInPause(reason) => write!(f, "paused, because {}", one_line(reason)),
             Notice::Resumed => f.write_str("resumed"),
             Notice::Recovered => f.write_str("a call has succeeded again"),
         }

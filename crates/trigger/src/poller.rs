@@ -79,6 +79,7 @@ impl Trigger {
             delivery.tell(Notice::WindowAboveVisibility).await;
         }
         let (mut calls, mut totals) = (JoinSet::new(), Totals::default());
+        let mut last_error = None;
         while !delivery.is_stopped() {
             if calls.len() >= delivery.mapping.concurrency {
                 totals += calls
@@ -88,7 +89,9 @@ impl Trigger {
                     .unwrap_or_default();
                 continue;
             }
-            match next_batch(&delivery, &mut description).await {
+            let batch = next_batch(&delivery, &mut description).await;
+            last_error = batch.as_ref().err().cloned();
+            match batch {
                 Ok(records) if records.is_empty() => delivery.note_progress().await,
                 Ok(records) => {
                     let (delivery, description) = (delivery.clone(), description.clone());
@@ -96,6 +99,9 @@ impl Trigger {
                 }
                 Err(reason) => delivery.note_pause(reason).await,
             }
+        }
+        if let Some(reason) = last_error {
+            delivery.tell(Notice::StoppedInPause(reason)).await;
         }
         for call in calls.join_all().await {
             totals += call;

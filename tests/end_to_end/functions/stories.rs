@@ -110,3 +110,19 @@ async fn trace_tells_of_each_subscriber_and_of_each_failed_call_once() {
         }
     }
 }
+
+#[test]
+fn function_that_is_down_is_named_with_its_queue() {
+    let port = Port::new();
+    let function = format!(
+        "functions.mail = {{ url = '{}', queue = 'orders' }}",
+        port.url
+    );
+    let (_folder, file) = queue_file(&function);
+    let script = "$0 send orders m; false";
+    let mut with = binary::command();
+    with.args(["with", "--queues", &file, "--", "sh", "-c", script]);
+    let printed = errors(&with.arg(binary::path()).output().expect("it runs"));
+    let line = "orders has 1 message waiting. The function mail is paused, because";
+    assert!(printed.contains(line), "{printed}");
+}

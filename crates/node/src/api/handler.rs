@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use axum::body::Body;
-use axum::http::header::{ORIGIN, USER_AGENT};
+use axum::http::header::{HeaderValue, ORIGIN, USER_AGENT};
 use axum::http::{Method, Request, Response, StatusCode};
 use bytes::Bytes;
 use http_body_util::{Either, Full};
@@ -46,8 +46,32 @@ struct Decoded {
     by: Option<Box<Requester>>,
     /// Present if the request may mean another queue than the one that it names.
     kept: Option<Box<KeptRequest>>,
-    /// The requests of the bridge to `MiniStack` are not the application's, so chaos and hints leave them alone.
-    is_of_bridge: bool,
+    sender: Sender,
+}
+
+/// Who has sent a request, according to its `User-Agent`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sender {
+    Application,
+    /// The bridge to `MiniStack`, which chaos and hints leave alone.
+    Bridge,
+    /// It reports a missing queue itself, if that lasts longer than a reset.
+    Trigger,
+}
+
+impl Sender {
+    fn of(node: &ApiContext, request: &Request<Bytes>) -> Sender {
+        match request.headers().get(USER_AGENT).map(HeaderValue::as_bytes) {
+            Some(b"zonemq-trigger") => Sender::Trigger,
+            Some(agent)
+                if agent.starts_with(BRIDGE_AGENT.as_bytes())
+                    && Forwarding::of_bridge(node).is_some() =>
+            {
+                Sender::Bridge
+            }
+            _ => Sender::Application,
+        }
+    }
 }
 
 /// A request that only its body has shown to be for another service.
@@ -194,10 +218,10 @@ async fn read<'a>(
                     does not contain their values";
         node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
     }
-    let is_of_bridge = Forwarding::of_bridge(node).is_some()
-        && (request.headers().get(USER_AGENT))
-            .is_some_and(|it| it.as_bytes().starts_with(BRIDGE_AGENT.as_bytes()));
-    if let (Some(chaos), Call::Queues(call), false) = (node.config.chaos(), &call, is_of_bridge) {
+    let sender = Sender::of(node, &request);
+    if let (Some(chaos), Call::Queues(call)) = (node.config.chaos(), &call)
+        && sender != Sender::Bridge
+    {
         chaos.decoded(call, &request);
     }
     let kept_identity = queue_lookup::may_be_needed(node, &call).then(|| identity.clone());
@@ -208,7 +232,7 @@ async fn read<'a>(
         call,
         by,
         kept,
-        is_of_bridge,
+        sender,
     })
 }
 
@@ -278,7 +302,7 @@ async fn answer(
         call,
         by,
         kept,
-        is_of_bridge,
+        sender,
     }: Decoded,
     request_id: &str,
 ) -> Response<Bytes> {
@@ -291,7 +315,7 @@ async fn answer(
     if let Call::Metrics(call) = call {
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
-    if is_of_bridge {
+    if sender == Sender::Bridge {
         let answered = Box::pin(execution::answer_under(
             None, node, caller, call, by, request_id,
         ));
@@ -305,6 +329,7 @@ async fn answer(
     }
     match execution::answer(node, caller, call, by, request_id).await {
         Ok(response) => response,
+        Err(missed) if sender == Sender::Trigger => missed.into_response(request_id),
         Err(missed) => Box::pin(queue_lookup::explain(node, *missed, request_id)).await,
     }
 }

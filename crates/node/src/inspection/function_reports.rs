@@ -50,10 +50,15 @@ impl KeptCall {
     fn of(call: &FailedCall, now: Millis) -> KeptCall {
         let (function, error) = (bounded(&call.function), bounded(&call.error));
         let ids = call.message_ids.iter();
+        let end = if call.is_dropped {
+            " for the last time, and dropped"
+        } else {
+            ""
+        };
         KeptCall {
             at: Millis(now.0.saturating_sub(call.millis_ago)),
             queue: bounded(call.queue_arn.rsplit(':').next().unwrap_or_default()),
-            says: format!("failed in the function {function}: {error}"),
+            says: format!("failed in the function {function}{end}: {error}"),
             messages: ids.filter_map(|id| message_id(id).ok()).collect(),
         }
     }
@@ -125,6 +130,7 @@ mod tests {
             queue_arn: "arn:aws:sqs:r:1:orders".to_owned(),
             message_ids: vec![MessageId(id).to_string()],
             error: error.to_owned(),
+            is_dropped: false,
             millis_ago: 100,
         };
         FunctionReport {

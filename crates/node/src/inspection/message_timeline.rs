@@ -18,11 +18,12 @@ fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> Timeline
     }
 }
 
-/// The events of a message until now.
+/// The events of a message. `held_at` is the current time if a queue holds it: otherwise it may have been purged or have
+/// expired while it was hidden.
 pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
-    now: Millis,
+    held_at: Option<Millis>,
 ) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     // Until when the message is hidden, if nothing else happens to it.
@@ -111,7 +112,7 @@ pub(super) fn timeline_of(
             }
         }
     }
-    if let Some((until, by)) = hidden.filter(|(until, _)| *until <= now) {
+    if let Some((until, by)) = hidden.filter(|(until, _)| Some(*until) <= held_at) {
         life.push(returned(until, by));
     }
     life
@@ -228,7 +229,7 @@ mod tests {
             events: events.collect(),
             since: None,
         };
-        let life = timeline_of(ID, &history, Millis(now));
+        let life = timeline_of(ID, &history, Some(Millis(now)));
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
@@ -291,7 +292,7 @@ mod tests {
             }],
             since: None,
         };
-        let of = |id| timeline_of(id, &history, Millis(2)).remove(0).other_id;
+        let of = |id| timeline_of(id, &history, None).remove(0).other_id;
         assert_eq!(of(ID), Some(MessageId(8).to_string()));
         assert_eq!(of(MessageId(8)), Some(ID.to_string()));
     }

@@ -54,6 +54,8 @@ pub(super) struct Trace {
     life: Vec<TimelineEvent>,
     /// Earlier events are not known.
     life_since_millis: Option<u64>,
+    /// The clock of the events. Unlike the queue time in `now_millis`, no test advances it.
+    life_now_millis: u64,
 }
 
 /// `GET /admin/messages/{id}`
@@ -181,7 +183,7 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     let group = &service.group;
     let stamp = group.time().now();
     let now = group.read(|state| state.queue_time(stamp));
-    let (life, life_since) = timeline_in_all_groups(node, id);
+    let (life, life_since) = timeline_in_all_groups(node, id, found.is_some());
     let durable_index = group.durable_index();
     let status = group.status();
     Trace {
@@ -205,6 +207,7 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
         message: found.map(|(_, _, message)| shown_at(now, &message)),
         life,
         life_since_millis: life_since.map(|since| since.0),
+        life_now_millis: stamp.0,
     }
 }
 
@@ -213,13 +216,15 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
 fn timeline_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
+    is_held: bool,
 ) -> (Vec<TimelineEvent>, Option<Millis>) {
     let (mut life, mut since) = (Vec::new(), None);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
 
-        life.extend(timeline_of(id, &history, group.time().now()));
+        let held_at = is_held.then(|| group.time().now());
+        life.extend(timeline_of(id, &history, held_at));
         since = since.max(history.since);
     }
     life.extend(node.functions.timeline_of(id));

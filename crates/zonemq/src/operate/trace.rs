@@ -6,6 +6,7 @@ use std::time::Duration;
 use ::http::StatusCode;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use zonemq_admin::messages::{EntryPosition, TimelineEvent};
@@ -55,6 +56,8 @@ struct Trace {
     /// What happened to the message while this node led. Missing in older releases.
     #[serde(default)]
     life: Vec<TimelineEvent>,
+    /// Missing in older releases.
+    life_now_millis: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -98,12 +101,12 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
     if args.json {
         print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
-        let mut copies = Vec::new();
         let events = life(&nodes).into_iter().filter(|it| it.event == "copied");
-        for event in events.take(MAX_FOLLOWED) {
-            let id = event.other_id.unwrap_or_default();
-            copies.push((event.queue, traces(&view, &id).await?));
-        }
+        // At once, since each waits for a node that hangs.
+        let asking = events
+            .take(MAX_FOLLOWED)
+            .map(async |event| Some((event.queue, traces(&view, &event.other_id?).await.ok()?)));
+        let copies: Vec<_> = join_all(asking).await.into_iter().flatten().collect();
         output::styled_text(&render(&nodes, &copies));
     }
     if nodes.iter().all(|node| node.trace.is_none()) {
@@ -216,7 +219,8 @@ fn life(nodes: &[NodeTrace]) -> Vec<TimelineEvent> {
 /// A table of the events, if any are known.
 fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
-    let (now, events) = (traces.map(|trace| trace.now_millis).max()?, life(nodes));
+    let now = traces.map(|it| it.life_now_millis.unwrap_or(it.now_millis));
+    let (now, events) = (now.max()?, life(nodes));
     let mut table = table::with_header(["seconds ago", title]);
     for event in &events {
         let ago = Duration::from_millis(now.saturating_sub(event.at_millis));
@@ -329,6 +333,7 @@ mod tests {
                 queue: message.is_some().then(|| "work".to_owned()),
                 message,
                 life: Vec::new(),
+                life_now_millis: None,
                 copies: Vec::new(),
                 on_its_way_to: Vec::new(),
                 entry: Some(EntryPosition {

@@ -37,6 +37,8 @@ pub(crate) struct Reports {
 struct Function {
     state: FunctionState,
     failed_calls: u64,
+    /// Messages of a topic that have failed in their last attempt.
+    dropped: u64,
     /// It stays after a success.
     last_error: String,
 }
@@ -61,15 +63,24 @@ impl Reports {
     /// Takes note of what the trigger of the function at this position has told.
     pub(super) fn note(&mut self, at: usize, notice: &Notice) {
         let function = &mut self.functions[at];
-        let (ids, error) = match notice {
-            Notice::BatchFailed { failed, reason, .. } => (failed.clone(), one_line(reason)),
-            Notice::AttemptFailed { copy, reason, .. } => (vec![copy.clone()], one_line(reason)),
-            Notice::Paused(reason) => return function.state.paused = Some(one_line(reason)),
+        let (ids, ended, reason) = match notice {
+            Notice::BatchFailed {
+                failed, at, reason, ..
+            } => (failed.clone(), at, reason),
+            Notice::AttemptFailed {
+                copy, at, reason, ..
+            } => (vec![copy.clone()], at, reason),
+            Notice::Paused(reason) | Notice::StoppedInPause(reason) => {
+                return function.state.paused = Some(one_line(reason));
+            }
             Notice::Resumed => return function.state.paused = None,
             Notice::Recovered => return function.state.failing = None,
             _ => return,
         };
+        let error = one_line(reason);
+        let is_dropped = matches!(notice, Notice::AttemptFailed { retry_in: None, .. });
         function.failed_calls += 1;
+        function.dropped += u64::from(is_dropped);
         function.last_error.clone_from(&error);
         function.state.failing = Some(error.clone());
         let call = FailedCall {
@@ -77,10 +88,12 @@ impl Reports {
             queue_arn: function.state.queue_arn.clone(),
             message_ids: ids,
             error,
+            is_dropped,
             millis_ago: 0,
         };
         let bytes = serde_json::to_vec(&call).map_or(0, |json| json.len());
-        self.waiting.push_back((call, Instant::now(), bytes));
+        self.waiting
+            .push_back((call, Instant::from_std(*ended), bytes));
         self.waiting_bytes += bytes;
         while self.waiting_bytes > MAX_WAITING_BYTES {
             self.forget_until(self.gone + 1);
@@ -103,12 +116,12 @@ impl Reports {
             ..call.clone()
         });
         FunctionReport {
-            functions: self.functions.iter().map(|it| it.state.clone()).collect(),
+            functions: self.states(),
             failed_calls: calls.collect(),
         }
     }
 
-    /// One sentence for each function that has failed, and for each that is paused.
+    /// One sentence for each function that has failed, and for each that has dropped messages.
     pub(crate) fn summary(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for function in &self.functions {
@@ -120,11 +133,19 @@ impl Reports {
                     "{count} calls of the function {name} failed, the last with: {error}"
                 )),
             }
-            if let Some(why) = &function.state.paused {
-                lines.push(format!("the function {name} is paused, because {why}"));
+            if function.dropped > 0 {
+                let count = function.dropped;
+                lines.push(format!(
+                    "the function {name} dropped {count} of its messages after the last attempt"
+                ));
             }
         }
         lines
+    }
+
+    /// The current state of each function.
+    pub(crate) fn states(&self) -> Vec<FunctionState> {
+        self.functions.iter().map(|it| it.state.clone()).collect()
     }
 }
 
@@ -235,6 +256,7 @@ mod tests {
         Notice::BatchFailed {
             failed: vec!["id".to_owned()],
             of: 1,
+            at: std::time::Instant::now(),
             reason: reason.to_owned(),
         }
     }

@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_keys::{AccessKey, Secret};
-use zonemq_trigger::{Mapping, Notice, Service, SqsError, StartError, Totals, Trigger};
+use zonemq_trigger::{Mapping, Service, SqsError, StartError, Totals, Trigger};
 
 use super::reports::{Poster, Reports};
 use crate::client::operator::local_client;
@@ -149,8 +149,7 @@ impl Triggers {
             let passing_on = async move {
                 while let Some(notice) = notices.recv().await {
                     reports.send_modify(|it| it.note(at, &notice));
-                    // With some bad messages among good ones, it would double the lines.
-                    if !is_quiet && notice != Notice::Recovered {
+                    if !is_quiet && notice.is_news() {
                         print_error!("{name}: {notice}");
                     }
                 }

@@ -172,7 +172,9 @@ impl Contents {
             .iter()
             .filter(|it| !self.queues.contains_key(**it))
         {
-            let near = known.iter().filter(|it| is_near_match(name, it));
+            let near = known
+                .iter()
+                .filter(|it| is_near_match(name, it) && !are_siblings(name, it));
             if let Some(other) = near.min_by_key(|it| !it.eq_ignore_ascii_case(name)) {
                 warnings.push(format!(
                     "the queue file names both {name} and {other}, which are two queues. If that is no typo, add \
@@ -219,6 +221,15 @@ impl Subscriber {
         }
         attributes
     }
+}
+
+/// Whether only a short last part tells two names apart, as in `mail-eu` and `mail-us`.
+fn are_siblings(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|name| {
+        let (stem, last) = name.trim_end_matches(".fifo").rsplit_once(['-', '_'])?;
+        (last.len() <= 2).then_some(stem)
+    });
+    one.is_some() && one == other
 }
 
 pub(super) fn is_fifo(name: &str) -> bool {
@@ -279,7 +290,7 @@ mod tests {
     #[test]
     fn name_without_an_entry_gets_a_warning_if_it_nearly_matches_another() {
         let text = "queues = { billing = {}, orders = {}, order = {}, shard-1 = {} }\n\
-             topics.events.subscribers = ['biling', 'order', 'shard-2', 'orders-dlq']\n\
+             topics.events.subscribers = ['biling', 'order', 'shard-2', 'orders-dlq', 'mail-a', 'mail-b']\n\
              functions.f = { url = 'http://localhost/', queue = 'ORDERS' }";
         let contents = Contents::from_toml(text).unwrap().with_mentioned_queues();
         let pairs: Vec<&str> = (contents.warnings.iter())

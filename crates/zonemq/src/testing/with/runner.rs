@@ -205,8 +205,11 @@ impl Runner {
             router.shutdown().await;
         }
         if self.gives_hints && code.as_ref().is_ok_and(|code| *code != Some(0)) {
-            let functions = reports.borrow().summary();
-            let summary = summary::of(&View::local(folder, cluster)?, functions).await;
+            let (failures, states) = {
+                let reports = reports.borrow();
+                (reports.summary(), reports.states())
+            };
+            let summary = summary::of(&View::local(folder, cluster)?, failures, &states).await;
             match (summary, unattended) {
                 (None, _) => {}
                 (Some(text), None) => error_text(&text),

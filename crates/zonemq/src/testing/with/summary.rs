@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use zonemq_admin::functions::FunctionState;
 use zonemq_admin::messages::{Peeked, TimelineEvent, Undelivered};
 
 use crate::client::view::View;
@@ -24,6 +25,7 @@ struct Page {
 #[derive(Default, Deserialize)]
 struct Queue {
     name: String,
+    arn: String,
     account: String,
     region: String,
     visible: u64,
@@ -32,14 +34,24 @@ struct Queue {
     dead_letter_sources: Vec<String>,
 }
 
-/// The text for the user, after these sentences about functions. `None` if there is nothing to say.
-pub(super) async fn of(view: &View, functions: Vec<String>) -> Option<String> {
-    let mut kinds = vec![functions];
+/// The text for the user, with these sentences about failed calls. `None` if there is nothing to say.
+pub(super) async fn of(
+    view: &View,
+    failures: Vec<String>,
+    functions: &[FunctionState],
+) -> Option<String> {
+    let (mut kinds, mut silent) = (vec![failures], Vec::new());
     let asking = async {
         let mut topics = Vec::new();
         for node in &view.nodes {
             let text = view.get_text(node, "/admin/undelivered").await;
             let own = text.ok().and_then(|it| serde_json::from_str(&it).ok());
+            if own.is_none() {
+                silent.push(format!(
+                    "n{} does not answer, so what only it has seen is missing",
+                    node.id
+                ));
+            }
             topics.extend::<Vec<Undelivered>>(own.unwrap_or_default());
         }
         kinds.insert(0, topics.iter().flat_map(undelivered).collect());
@@ -56,11 +68,15 @@ pub(super) async fn of(view: &View, functions: Vec<String>) -> Option<String> {
             };
             letters.push(dead_letters(queue, error));
         }
-        kinds.extend([letters, others.into_iter().map(left).collect()]);
+        kinds.extend([
+            letters,
+            others.into_iter().map(|it| left(it, functions)).collect(),
+        ]);
         Some(())
     };
     // What is known by then is still true.
     let _ = tokio::time::timeout(TIMEOUT, asking).await;
+    kinds.push(silent);
     text(kinds)
 }
 
@@ -138,12 +154,12 @@ fn dead_letters(queue: &Queue, error: Option<String>) -> String {
         "{} has {} of {}{}",
         queue.name,
         counted(count, "dead letter"),
-        queue.dead_letter_sources.join(", "),
+        queue.dead_letter_sources.join(" or "),
         error.map_or_else(String::new, |error| format!(". {which} {error}"))
     )
 }
 
-fn left(queue: &Queue) -> String {
+fn left(queue: &Queue, functions: &[FunctionState]) -> String {
     let states = [
         (queue.visible, "waiting"),
         (queue.in_flight, "in flight (received, but not deleted)"),
@@ -151,11 +167,16 @@ fn left(queue: &Queue) -> String {
     ];
     let states = states.iter().filter(|(count, _)| *count > 0);
     let states = states.map(|(count, state)| format!("{} {state}", counted(*count, "message")));
-    format!(
-        "{} has {}",
-        queue.name,
-        states.collect::<Vec<_>>().join(", ")
-    )
+    let mut own = functions.iter().filter(|it| it.queue_arn == queue.arn);
+    let pause = own.find_map(|it| {
+        let why = it.paused.as_ref()?;
+        Some(format!(
+            ". The function {} is paused, because {why}",
+            it.name
+        ))
+    });
+    let states = states.collect::<Vec<_>>().join(", ");
+    format!("{} has {states}{}", queue.name, pause.unwrap_or_default())
 }
 
 #[cfg(test)]
