@@ -152,11 +152,12 @@ def test_a_queue_and_a_topic_from_before_a_stack_outlast_it(app):
 
 def test_the_policies_of_a_stack_reach_a_queue_and_a_topic_outside_of_it(app):
     topic = app.topic_for("work")
+    url = app.url("work").replace("127.0.0.1", "localhost")
     allow = {"Sid": "Own", "Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}
     policy = {"PolicyDocument": {"Version": "2012-10-17", "Statement": [allow]}}
     app.deploy(
         {
-            "OfQueue": resource("SQS::QueuePolicy", Queues=[app.url("work")], **policy),
+            "OfQueue": resource("SQS::QueuePolicy", Queues=[url], **policy),
             "OfTopic": resource("SNS::TopicPolicy", Topics=[topic], **policy),
         }
     )
