@@ -77,7 +77,7 @@ const drawOverview = (path) =>
     // Longer than the time over which the nodes average their rates.
     const traffic = trade(cluster, 45);
     await setTimeout(40_000);
-    const page = await cluster.open("overview", { height: 440 });
+    const page = await cluster.open("overview", { height: 560 });
     await page.locator("#flows tbody tr").first().waitFor();
     await page.screenshot({ path });
     await traffic;
