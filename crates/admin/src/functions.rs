@@ -1,4 +1,4 @@
-//! What the process that calls functions tells the nodes, at `/admin/functions`.
+//! The reports that a process with triggers posts to the nodes, at `/admin/functions`.
 
 #![allow(missing_docs, reason = "plain data")]
 
@@ -12,7 +12,7 @@ pub const FUNCTIONS_PATH: &str = "/admin/functions";
 #[serde(default)]
 pub struct FunctionReport {
     pub functions: Vec<FunctionState>,
-    /// Those that no node has been told of yet.
+    /// The calls that have not been reported to a node yet.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_calls: Vec<FailedCall>,
 }

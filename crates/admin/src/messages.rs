@@ -59,13 +59,13 @@ pub struct Undelivered {
     pub topic: String,
     /// All of its messages.
     pub published: u64,
-    /// Those that no subscriber took.
+    /// The messages that no subscriber took.
     pub untaken: u64,
     /// The id of the last of these.
     pub last_untaken: Option<String>,
     /// For that message, a sentence for each subscriber.
     pub why_untaken: Vec<String>,
-    /// Those that have missed any, by name.
+    /// The subscribers that have missed a message, by name.
     pub subscribers: BTreeMap<String, MissedCopies>,
 }
 

@@ -55,7 +55,7 @@ enum Sender {
     Application,
     /// The bridge to `MiniStack`, which chaos and hints leave alone.
     Bridge,
-    /// It reports a missing queue itself, if that lasts longer than a reset.
+    /// A trigger reports a missing queue itself, if that lasts longer than a reset.
     Trigger,
 }
 

@@ -22,7 +22,7 @@ const MAX_CALLS_BYTES: usize = 2 << 20;
 /// The error of a trigger with its ellipsis. No name or ARN is longer.
 const MAX_CHARACTERS: usize = 301;
 
-/// What this node has been told.
+/// The reports that this node has got.
 #[derive(Debug, Default)]
 pub(crate) struct FunctionReports(Mutex<Reported>);
 
