@@ -68,7 +68,7 @@ impl BodyMemory {
         self.pool(bytes).reserve(bytes).await
     }
 
-    /// Waits until a response may grow to so many bytes. The caller already counts its messages, so this is a pool of its
+    /// Waits until a response may grow to the given size. The caller already counts its messages, so this is a pool of its
     /// own: callers would otherwise wait for each other's memory for ever.
     ///
     /// A response of up to a sixteenth of that pool never waits.

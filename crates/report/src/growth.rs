@@ -41,7 +41,7 @@ impl Growth {
         Some(millis(*at))
     }
 
-    /// The millisecond at which a message first became older than so many milliseconds.
+    /// The millisecond at which a message first became older than the limit in milliseconds.
     pub(crate) fn age_above(&self, limit: f64) -> Option<f64> {
         let (stored, _) = self.ages.iter().find(|(_, it)| millis(*it) > limit)?;
         Some(millis(*stored) + limit.max(0.0))

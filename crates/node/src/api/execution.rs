@@ -53,7 +53,7 @@ pub(crate) fn answer(
     answer_under(node.config.chaos(), node, caller, call, by, request_id)
 }
 
-/// The same with or without chaos.
+/// Executes a call as [`answer`] does, under this chaos or under none.
 pub(super) async fn answer_under(
     chaos: Option<&Chaos>,
     node: &ApiContext,

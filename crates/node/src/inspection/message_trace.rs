@@ -211,7 +211,7 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     }
 }
 
-/// What happened to a message while this node led its groups, and since when that is known. It includes the failed calls
+/// The events of a message while this node led its groups, and since when they are known. They include the failed calls
 /// that were reported to this node.
 fn timeline_in_all_groups(
     node: &InspectionContext,

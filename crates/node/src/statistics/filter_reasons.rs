@@ -13,7 +13,7 @@ const MAX_PER_SECOND: usize = 1_000;
 const MAX_REASONS: usize = 1_000;
 const MAX_CHARACTERS: usize = 300;
 
-/// The sentences in use. They name keys of filters and no values of messages, so many messages share one.
+/// The reasons that events refer to. They name keys of filters and no values of messages, so many messages share one.
 #[derive(Debug, Default)]
 pub(super) struct FilterReasons {
     known: BTreeSet<Arc<str>>,

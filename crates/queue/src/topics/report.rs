@@ -22,12 +22,12 @@ pub struct DeliveryReport {
     pub results: Vec<(SubscriptionId, CopyResult)>,
 }
 
-/// What only the publish knows.
+/// The facts that only the report of the publish itself has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
     /// The confirmed subscriptions of the topic.
     pub subscriptions: usize,
-    /// What their filters have read.
+    /// The parts of the message that their filters have read.
     pub input: FilterInput,
 }
 

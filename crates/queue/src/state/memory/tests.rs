@@ -162,7 +162,7 @@ fn a_backlog_with_a_redrive_policy_counts_with_no_more_than_on_a_node_that_does_
     }
 }
 
-/// Fills the queue `q`, which has a dead-letter queue, with so many message groups. Returns its size and its reserve for each message.
+/// Fills the queue `q`, which has a dead-letter queue, with the given number of groups. Returns its size and its reserve for each message.
 fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
     create_with_redrive_policy(logged);
     fill(logged, |logged, number, mut message| {
