@@ -31,6 +31,8 @@ export function whyRefused(recording, { says, answers, from, to }, number = (ind
       const compared = other ? `, and that of ${recording.name(to)} ${other}` : "";
       return `its own log ends with ${entryOfTerm(number(why.last), why.last_term)}${compared}`;
     }
+    case "by-rule":
+      return `your rule says that the log of ${recording.name(to)} is not up to date`;
     case "hears-leader":
       return "the lease of its last leader still holds";
     case "leads":

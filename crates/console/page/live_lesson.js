@@ -68,7 +68,8 @@ export class LiveLesson {
     this.broken = step.act.kind === "fault" ? number : null;
     const [isSo, seen] = await look(step, room);
     const recording = await this.recorded(began);
-    return { isSo, seen: recording.renumbered(seen), recording };
+    recording.result = recording.renumbered(seen);
+    return { isSo, seen: recording.result, recording };
   }
 
   async begin() {

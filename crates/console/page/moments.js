@@ -12,6 +12,8 @@ const MOST_MESSAGES = 400;
 // How long a replay takes at most, and how long it takes from one event to the next.
 const LONGEST_MILLIS = 40_000;
 const LONGEST_PAUSE_MILLIS = 1800;
+// The time before the first event of a replay and after its last one, in microseconds.
+const MARGIN = 250_000;
 
 // A caption has at most so many sentences.
 const MOST_SENTENCES = 3;
@@ -334,13 +336,45 @@ export function inOrder(recording, told) {
   return moments;
 }
 
+/** The result of a step as its last caption, without the numbers that its picture shows better or has not introduced.
+ * @type {(recording: Recording) => string} */
+function resultCaption({ result, shows, nodes }) {
+  let words = result
+    .replace(/[.;] the log was committed up to entry \d+ before, [^.]*\.$/i, ".")
+    .replace(/"((?:\\.|[^"\\])*)"/g, "“$1”")
+    .replace(/^received /, "the client received ");
+  if (!shows.includes("term"))
+    words = words.replace(/(“[^”]*”)| in term \d+| are in this term, and/g, "$1");
+  // One node has nobody to lead.
+  return `Result: ${nodes.length === 1 ? words.replace(/^(n\d) leads/, "$1 runs") : words}`;
+}
+
+/** The captions and the pace of a replay. The step of a lesson or script runs to the end of its recording, where the last
+ * caption is its result. Any other replay ends shortly after its last event.
+ * @type {(recording: Recording, events: Moment[]) => { moments: Moment[], pace: Pace }} */
+export function replayOf(recording, events) {
+  const { start, end, result } = recording;
+  const from = Math.max(start, (events[0]?.at ?? start) - MARGIN);
+  const last = events.at(-1)?.at;
+  if (result === undefined) {
+    const to = Math.min(end, (last ?? end) + MARGIN);
+    return { moments: events, pace: new Pace(recording, events, from, to) };
+  }
+  const at = Math.max(end, (last ?? start) + 1);
+  const moments = [...events, { at, words: resultCaption(recording) }];
+  const changes = [...recording.roles, ...recording.progress].map((all) => all.at(-1)?.at ?? start);
+  const quietFrom = Math.max(last ?? start, ...changes) + MARGIN;
+  return { moments, pace: new Pace(recording, moments, from, at, quietFrom) };
+}
+
 // Converts between the time of the recording and that of the replay, in milliseconds: a message takes a fraction of a
-// millisecond, and nothing happens for seconds.
+// millisecond, and nothing happens for seconds. Messages after `quietFrom` change nothing, and do not slow the replay down.
 export class Pace {
-  constructor(recording, moments, from, to) {
+  constructor(recording, moments, from, to, quietFrom = Infinity) {
     // The picture of a queue has no messages between nodes.
     const messages = (recording.queueStory ? [] : recording.messages)
       .filter((rpc) => rpc.entries !== null || rpc.isVote || rpc.kind === "snapshot")
+      .filter((rpc) => rpc.sent <= quietFrom)
       .slice(-MOST_MESSAGES);
     const busy = messages.flatMap((rpc) => [rpc.sent, rpc.received ?? rpc.sent]);
     const times = [from, ...busy, ...moments.map((moment) => moment.at), to];

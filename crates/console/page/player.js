@@ -2,12 +2,10 @@
 
 import { DetailsPanel } from "./details_panel.js";
 import { drawn, element, say } from "./elements.js";
-import { momentsOf, Pace } from "./moments.js";
+import { momentsOf, Pace, replayOf } from "./moments.js";
 import { drawQueues, queueMoments } from "./queue_stage.js";
 import { drawStage } from "./stage.js";
 
-// Before the first moment and after the last one, in microseconds.
-const MARGIN = 250_000;
 const SPEEDS = [0.5, 1, 2, 4];
 // What each sign means. A lesson chooses among the first four with `shows`.
 export const SIGNS = {
@@ -116,13 +114,30 @@ export class Player {
   // Shows a recording from its first moment on. It plays by itself unless the reader prefers still pictures.
   show(recording) {
     this.load(recording);
-    this.moments = recording.queueStory ? queueMoments(recording) : momentsOf(recording);
-    const first = this.moments[0]?.at ?? recording.start;
-    const last = this.moments.at(-1)?.at ?? recording.end;
-    const from = Math.max(recording.start, first - MARGIN);
-    this.pace = new Pace(recording, this.moments, from, Math.min(recording.end, last + MARGIN));
+    this.arrange(recording.queueStory ? queueMoments(recording) : momentsOf(recording));
     this.tells(true);
     say(this.key, "");
+    this.seek(0);
+    if (!matchMedia("(prefers-reduced-motion: reduce)").matches) this.toggle(true);
+  }
+
+  /** Pauses the replay at any time of the shown recording, in microseconds, with these words as its caption. The caption
+   * becomes one of the replay's events, so the reader can play on, go back, and return to it. Call this right after `show`.
+   * @type {(time: number, words: string) => void} */
+  stopAt(time, words) {
+    const at = Math.max(this.recording.start, Math.min(this.recording.end, time));
+    this.toggle(false);
+    this.arrange([...this.events, { at, words }].sort((one, other) => one.at - other.at));
+    this.seek(this.pace.toReplay(at));
+  }
+
+  /** Sets the captions, the pace and the list of events.
+   * @param {import("./types").Moment[]} events */
+  arrange(events) {
+    this.events = events;
+    const { moments, pace } = replayOf(this.recording, events);
+    this.moments = moments;
+    this.pace = pace;
     const item = ({ at, words, about }) => {
       const click = () => {
         this.seek(this.pace.toReplay(at));
@@ -134,9 +149,7 @@ export class Player {
         about ? element("button", { type: "button", class: "event", click }, words) : words,
       );
     };
-    this.list.replaceChildren(...this.moments.map(item));
-    this.seek(0);
-    if (!matchMedia("(prefers-reduced-motion: reduce)").matches) this.toggle(true);
+    this.list.replaceChildren(...moments.map(item));
   }
 
   // Shows how things stood at the start or the end of a recording, and tells nothing yet. `key` stands in place of a caption.

@@ -47,7 +47,8 @@ export class RecordedLesson {
       recording.earlierCall = previous?.calls.at(-1) ?? previous?.earlierCall;
       addCalls(recording, step, names);
       story?.add(recording, step.start, step, number);
-      return { seen: recording.renumbered(step.seen), recording };
+      recording.result = recording.renumbered(step.seen);
+      return { seen: recording.result, recording };
     });
   }
 

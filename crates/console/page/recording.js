@@ -55,6 +55,9 @@ export class Recording {
   /** The columns and signs of the picture. */
   shows = ["term", "vote", "commit", "match"];
   queueStory = undefined;
+  /** What the step of a lesson or script has shown, with the numbers of the picture.
+   * @type {string | undefined} */
+  result = undefined;
 
   /**
    * @param {RecordingData} data

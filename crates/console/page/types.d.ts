@@ -17,7 +17,7 @@ export type Objection =
   | { reason: "later-term"; term: number }
   | { reason: "has-voted"; candidate: number }
   | { reason: "newer-log"; last: number; last_term: number }
-  | { reason: "hears-leader" | "leads" | "is-candidate" | "lacks-previous" };
+  | { reason: "by-rule" | "hears-leader" | "leads" | "is-candidate" | "lacks-previous" };
 
 /** One of these keys is present. Nodes of earlier releases leave out the optional fields. */
 export interface RpcSummary {
