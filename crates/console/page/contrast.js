@@ -1,25 +1,48 @@
 // The end of a lesson: its steps with and without a rule, side by side.
 
-import { element, say } from "./elements.js";
+import { element } from "./elements.js";
 import { Player } from "./player.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 import { showVerdict } from "./verdict.js";
 
 function side(title) {
-  const [stage, seen, verdict] = [
-    element("div", { class: "played" }),
-    element("p", { class: "quiet" }),
-    element("div"),
-  ];
+  const [stage, verdict] = [element("div", { class: "played" }), element("div")];
   const player = new Player(stage);
   player.legend.hidden = true;
   player.speed.value = "2";
   return {
     player,
-    seen,
     verdict,
-    node: element("div", {}, element("h3", {}, title), element("div", {}, verdict), stage, seen),
+    node: element("div", {}, element("h3", {}, title), element("div", {}, verdict), stage),
   };
+}
+
+/** @typedef {import("./recording.js").Recording} Recording */
+
+/** The answers that the clients got in a step, each once.
+ * @param {Recording} recording */
+const answersIn = ({ calls }) => [
+  ...new Set(calls.map(({ text, answer }) => `${text}: ${answer}`)),
+];
+
+/** The roles at the end of a step, each with the number of nodes in later terms. Two clusters are equal by this measure
+ * if they differ only in who has won an election, or in how many terms that took.
+ * @param {Recording} recording */
+function rolesAfter(recording) {
+  const roles = recording.nodes.map((_, node) => recording.role(node, recording.end));
+  return roles.map(({ role, term }) => `${role} ${roles.filter((it) => it.term > term).length}`);
+}
+
+/** The step at which a contrast stops, from 0: the last one in which the clients' answers differ, or else the last one
+ * after which the sides differ in their roles, or else in their results.
+ * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
+export function decisiveStep(steps, without) {
+  for (const measure of [answersIn, rolesAfter, ({ result }) => [result]]) {
+    const of = ({ recording }) => measure(recording).sort().join("\n");
+    const last = steps.findLastIndex((step, at) => of(step) !== of(without[at]));
+    if (last >= 0) return last;
+  }
+  return steps.length - 1;
 }
 
 export class ContrastView {
@@ -35,6 +58,7 @@ export class ContrastView {
     this.node.hidden = false;
     this.broken = story.broken;
     this.runs = [steps, story.steps].map((recorded) => new RecordedLesson(lesson, recorded).steps);
+    this.decisive = decisiveStep(this.runs[0], this.runs[1]);
     const buttons = lesson.steps.map(({ title }, number) =>
       element(
         "button",
@@ -48,9 +72,8 @@ export class ContrastView {
       ),
     );
     this.steps.replaceChildren(...buttons);
-    for (const [at, { player, seen, verdict }] of this.sides.entries()) {
+    for (const [at, { player, verdict }] of this.sides.entries()) {
       player.preview(this.runs[at][0].recording, "start");
-      say(seen, "");
       verdict.hidden = true;
     }
     // Resolves when the verdicts are shown.
@@ -68,29 +91,23 @@ export class ContrastView {
   async play(number) {
     for (const [at, button] of [...this.steps.children].entries())
       button.ariaCurrent = at === number ? "step" : null;
-    const ends = this.sides.map(async ({ player, seen }, at) => {
-      say(seen, "");
+    const ends = this.sides.map(({ player }, at) => {
       player.show(this.runs[at][number].recording);
-      const isOver = await player.reached(Infinity);
-      if (isOver) say(seen, this.runs[at][number].seen);
-      return isOver;
+      return player.reached(Infinity);
     });
     return (await Promise.all(ends)).every(Boolean);
   }
 
+  // Plays up to the decisive step. A later step plays alone.
   async playFrom(first) {
-    for (let number = first; number < this.runs[0].length; number += 1)
+    for (let number = first; number <= Math.max(first, this.decisive); number += 1)
       if (!(await this.play(number))) return;
     this.showVerdicts();
   }
 
-  // Shows the end of the last step in which a client fails only without the rule. If there is none, it is the step that
-  // broke an invariant of Raft, or the last one if a message is lost.
+  // Shows the end of the decisive step.
   finish() {
-    const fails = ({ recording }) => recording.calls.some(({ isGood }) => !isGood);
-    const [steps, without] = this.runs;
-    const harmful = without.findLastIndex((step, at) => fails(step) && !fails(steps[at]));
-    this.play(harmful >= 0 ? harmful : (this.broken[0].step ?? steps.length) - 1);
+    this.play(this.decisive);
     for (const { player } of this.sides) player.finish();
     this.showVerdicts();
   }

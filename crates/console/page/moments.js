@@ -338,11 +338,12 @@ export function inOrder(recording, told) {
 
 /** The result of a step as its last caption, without the numbers that its picture shows better or has not introduced.
  * @type {(recording: Recording) => string} */
-function resultCaption({ result, shows, nodes }) {
+function resultCaption({ result, shows, nodes, queueStory }) {
   let words = result
     .replace(/[.;] the log was committed up to entry \d+ before, [^.]*\.$/i, ".")
     .replace(/"((?:\\.|[^"\\])*)"/g, "“$1”")
-    .replace(/^received /, "the client received ");
+    .replace(/have the log up to entry \d+\.$/, "have caught up.")
+    .replace(/^received /, queueStory ? "a worker received " : "the client received ");
   if (!shows.includes("term"))
     words = words.replace(/(“[^”]*”)| in term \d+| are in this term, and/g, "$1");
   // One node has nobody to lead.
