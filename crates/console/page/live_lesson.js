@@ -114,7 +114,8 @@ export class LiveLesson {
     addCalls(recording, calls, names, roundTripMicros);
     this.story?.add(recording, asked * 1000 - recording.end, calls);
     recording.hiddenEntries = this.room === null ? Infinity : this.hiddenEntries;
-    recording.shows = this.lesson.shows ?? recording.shows;
+    // Only the simulator records the queue of each node.
+    recording.shows = this.lesson.shows.filter((shown) => shown !== "queue");
     return recording;
   }
 

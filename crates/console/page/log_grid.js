@@ -1,4 +1,5 @@
-// Draws the logs of all nodes as one grid: a row for each node, and a column for each index.
+// Draws the logs of all nodes as one grid: a row for each node, and a column for each index. A node's queue stands
+// at the end of its row, or below it in a narrow picture.
 
 import { drawn } from "./elements.js";
 import { deed, FIRST, isSetup } from "./moments.js";
@@ -14,6 +15,12 @@ const STATE = { heads: ["vote", "commit", "match"], width: 58 };
 // The widths of a node's name, and of the mark for entries that are left out.
 const ROW_NAME = 34;
 const LEFT_OUT = 20;
+// The room of a node's queue: a column in a wide picture, and a row in a narrow one.
+const QUEUE = { width: 212, row: 29, label: 56 };
+// A message in a queue, whose width depends on its letters.
+const QUEUED = { height: 24, letter: 8, padding: 14, longest: 10 };
+// The room for the number of the messages that are left out.
+const QUEUE_REST = 28;
 // The shown entries are chosen among this many.
 const LOOKED_AT = 60;
 const TERM_COLOURS = 4;
@@ -135,12 +142,53 @@ function stateOf(recording, node, time) {
   };
 }
 
+/** Draws as many messages of a node's queue as fit between `left` and `right`, and counts the others.
+ * @type {(row: Element, messages: { name: string, isHidden: boolean }[], box: { left: number, right: number, y: number }) => void} */
+function drawNodeQueue(row, messages, { left, right, y }) {
+  const note = (x, words) => drawn("text", { class: "note", x, y: y + 17 }, words);
+  if (messages.length === 0) row.append(note(left, "empty"));
+  let x = left;
+  for (const [at, { name, isHidden }] of messages.entries()) {
+    const words = shortened(name, QUEUED.longest);
+    const width = QUEUED.padding + QUEUED.letter * [...words].length;
+    if (x + width > right - (at + 1 < messages.length ? QUEUE_REST : 0)) {
+      row.append(note(x, `+${messages.length - at}`));
+      return;
+    }
+    const box = { x, y, width, height: QUEUED.height, rx: QUEUED.height / 2 };
+    const middle = { x: x + width / 2, y: y + 17, "text-anchor": "middle" };
+    row.append(
+      drawn("rect", { class: isHidden ? "item hidden" : "item", ...box }),
+      drawn("text", { class: "command queued", ...middle }, words),
+    );
+    x += width + CELL.gap;
+  }
+}
+
+/** Draws the queue of each running node into its row, with a label for the column or for each row.
+ * @type {(rows: Element[], recording: import("./recording.js").Recording, time: number, grid: { width: number, rowTop: (node: number) => number }) => void} */
+function drawNodeQueues(rows, recording, time, { width, rowTop }) {
+  const isBeside = width > 500;
+  const label = (x, y) => drawn("text", { class: "note", x, y }, "queue");
+  const left = isBeside ? width - QUEUE.width + 2 * CELL.gap : ROW_NAME + QUEUE.label;
+  if (isBeside) rows[0].before(label(left, rowTop(0) - 12));
+  for (const [node, row] of rows.entries()) {
+    if (recording.role(node, time).role === "down") continue;
+    const y = rowTop(node) + (isBeside ? 3 : ROW_HEIGHT - BADGE + 1);
+    if (!isBeside) row.append(label(ROW_NAME, y + 17));
+    drawNodeQueue(row, recording.queue(node, time), { left, right: width - 2, y });
+  }
+}
+
 // Draws the grid below `top`, and returns where it ends.
 export function drawLogs(svg, recording, time, { top, width }) {
   const heads = STATE.heads
     .filter((head) => recording.shows.includes(head))
     .slice(0, width > 500 ? 3 : 2);
   const [most, cellWidth] = width > 500 ? [7, 94] : [4, 82];
+  const hasQueues = recording.shows.includes("queue");
+  const right = hasQueues && width > 500 ? width - QUEUE.width : width;
+  const rowHeight = hasQueues && width <= 500 ? ROW_HEIGHT + QUEUE.row : ROW_HEIGHT;
   // The index after which the picture begins.
   const before = recording.hiddenEntries ?? 0;
   const last = Math.max(...recording.nodes.map((_, node) => recording.positions(node, time).last));
@@ -150,7 +198,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
     indexes.push(before + 1);
   const note = (x, y, text, style = "note of-log") =>
     drawn("text", { class: style, x, y, "text-anchor": "middle" }, text);
-  const rowTop = (node) => top + 28 + node * ROW_HEIGHT;
+  const rowTop = (node) => top + 28 + node * rowHeight;
   const rows = recording.nodes.map((_, node) =>
     drawn(
       "g",
@@ -172,7 +220,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
     [...indexes, last + 1].filter((index, at) => index > (indexes[at - 1] ?? before) + 1).length;
   while (
     indexes.length > 0 &&
-    x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > width + CELL.gap
+    x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > right + CELL.gap
   )
     indexes.shift();
   const column = (at) => ROW_NAME + (at + 0.5) * STATE.width - CELL.gap;
@@ -211,5 +259,6 @@ export function drawLogs(svg, recording, time, { top, width }) {
     if (recording.positions(node, time).last > indexes.at(-1))
       row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
   }
+  if (hasQueues) drawNodeQueues(rows, recording, time, { width, rowTop });
   return rowTop(rows.length);
 }

@@ -7,17 +7,20 @@ import { drawQueues, queueMoments } from "./queue_stage.js";
 import { drawStage } from "./stage.js";
 
 const SPEEDS = [0.5, 1, 2, 4];
-// What each sign means. A lesson chooses among the first four with `shows`.
+// What each sign means. A lesson chooses among the first five with `shows`.
 export const SIGNS = {
   term: "An entry's corner has its term. A ring is the time until a node starts an election.",
   vote: "The column “vote” is whom a node has voted for in its term.",
   commit: "The column “commit” is the last entry that a node knows to be committed.",
   match: "The column “match” is how far the leader knows a log to equal its own.",
+  queue: "A node applies committed entries to its own queue.",
   log: "Each box is an entry. A bar below it means: on disk.",
   copies: "A dashed entry is not committed yet.",
-  queue:
+  workers:
     "A dashed message is hidden until its timer runs out, and “2×” counts its deliveries. A line leads to the worker that has received it.",
 };
+const HIDDEN_SIGN =
+  "A dashed message in a queue is received, and not deleted yet. After a restart, a queue is empty until its node learns what is committed.";
 const MORE_SIGNS = [
   "An entry such as “term 2” or “elected” is the first one of a new leader, and … stands for entries that are left out.",
   "A zigzag separates nodes that cannot reach each other. A cross cuts one link, and a bar across a link holds messages back.",
@@ -28,7 +31,7 @@ const MORE_SIGNS = [
  * @type {(isQueue: boolean, shows: string[] | undefined, nodes: number) => string[]} */
 export const signsOf = (isQueue, shows, nodes) =>
   isQueue
-    ? ["queue"]
+    ? ["workers"]
     : ["log", ...(nodes > 1 ? ["copies"] : []), ...(shows ?? ["term", "vote", "commit", "match"])];
 
 export class Player {
@@ -169,6 +172,7 @@ export class Player {
     this.why.hidden = Boolean(recording.queueStory);
     const { queueStory, shows, nodes } = recording;
     const signs = signsOf(Boolean(queueStory), shows, nodes.length).map((sign) => SIGNS[sign]);
+    if (!queueStory && shows.includes("queue")) signs.push(HIDDEN_SIGN);
     this.signs.replaceChildren(
       ...[...signs, ...(queueStory ? [] : MORE_SIGNS)].map((words) => element("p", {}, words)),
     );

@@ -22,6 +22,7 @@ function inTurns(step) {
     entries,
     elections,
     copy.snapshots ?? [],
+    copy.queues ?? [],
   ];
   for (const event of ofNodes.flat()) event.at = later(event.at, event.node);
   for (const rpc of rpcs)
@@ -34,7 +35,7 @@ function inTurns(step) {
 }
 
 export class RecordedLesson {
-  // The recorded steps: { seen, start, sends, receives, changes, held, snapshots, recording }.
+  // The recorded steps: { seen, start, sends, receives, changes, held, snapshots, queues, recording }.
   constructor(lesson, steps) {
     const names = new Map();
     const story = lesson.picture === "queue" ? new QueueStory(lesson.queues) : null;

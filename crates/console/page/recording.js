@@ -61,10 +61,10 @@ export class Recording {
 
   /**
    * @param {RecordingData} data
-   * @param {StepData} step The simulator also knows the snapshots, and the links that hold messages at the end.
+   * @param {StepData} step The simulator also knows the snapshots, the queues, and the links that hold messages at the end.
    * @param {Recording} [previous] The recording of the step before.
    */
-  constructor(data, { held = [], snapshots = [] } = {}, previous = undefined) {
+  constructor(data, { held = [], snapshots = [], queues = [] } = {}, previous = undefined) {
     this.nodes = data.nodes;
     this.end = data.end;
     this.clockError = data.clock_error;
@@ -78,6 +78,18 @@ export class Recording {
     this.progress = of(data.progress);
     this.entries = of(data.entries);
     this.snapshots = of(snapshots);
+    this.queues = of(queues);
+    /** The commit indexes that nodes have forgotten in a restart. A node still had its index at the time `until` of a
+     * recording, which can be that of an earlier step. That is the time `at` of this one, or before its start.
+     * @type {{ recording: Recording, node: number, until: number, at: number }[]} */
+    this.forgottenCommits = [
+      ...(previous?.forgottenCommits ?? []).map((it) => ({ ...it, at: 0 })),
+      ...this.progress.flatMap((all, node) =>
+        all
+          .filter((now, place) => all[place + 1]?.committed < now.committed)
+          .map(({ at }) => ({ recording: this, node, until: at, at })),
+      ),
+    ];
     this.elections = of(data.elections ?? []);
     const place = (name) => this.place(name);
     const links = (all) => all.filter(({ from, to }) => from >= 0 && to >= 0);
@@ -190,6 +202,19 @@ export class Recording {
     return this.snapshots[node].findLast(({ at }) => at <= time)?.index ?? 0;
   }
 
+  /** The messages in the queue of a node, oldest first.
+   * @type {(node: number, time: number) => { name: string, isHidden: boolean }[]} */
+  queue(node, time) {
+    const nameOf = (index) => {
+      const own = this.names.get(`${this.entry(node, index, time)?.term}:${index}`);
+      // An entry from before the recording, or in a snapshot, has no term. The latest name for its index has prevailed.
+      const last = () => [...this.names].findLast(([key]) => key.endsWith(`:${index}`))?.[1];
+      return own ?? last() ?? `entry ${this.number(index)}`;
+    };
+    const { messages = [] } = latest(this.queues[node], time) ?? {};
+    return messages.map(({ index, is_hidden: isHidden }) => ({ name: nameOf(index), isHidden }));
+  }
+
   /** The effects of the active faults.
    * @type {(time: number) => FaultEffect[]} */
   faultsAt(time) {
@@ -266,12 +291,15 @@ export class Recording {
     );
   }
 
-  // Whether any node knows that this entry is committed. Another leader's entry with the same index is another one.
+  // Whether any node knows that this entry is committed, or knew it before a restart. Another leader's entry with the
+  // same index is another one.
   isCommitted({ index, term }, time) {
-    return this.nodes.some(
-      (_, node) =>
-        this.positions(node, time).committed >= index &&
-        (term === 0 || [0, term].includes(this.entry(node, index, time)?.term)),
+    const knows = (recording, node, at) =>
+      recording.positions(node, at).committed >= index &&
+      (term === 0 || [0, term].includes(recording.entry(node, index, at)?.term));
+    return (
+      this.nodes.some((_, node) => knows(this, node, time)) ||
+      this.forgottenCommits.some((it) => it.at <= time && knows(it.recording, it.node, it.until))
     );
   }
 

@@ -68,7 +68,11 @@ export interface RecordingData {
 export interface StepData {
   held?: { from: string; to: string; messages: string[] }[];
   snapshots?: { at: number; node: number; index: number }[];
+  queues?: QueueMark[];
 }
+
+/** From this time on, a node has these messages, oldest first. `index` is that of the entry which sent a message. */
+export interface QueueMark { at: number; node: number; messages: { index: number; is_hidden: boolean }[] }
 
 export interface Message extends Rpc {
   isReply: boolean;
