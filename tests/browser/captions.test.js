@@ -1,4 +1,4 @@
-// What the replay of each bundled lesson says with all rules on. These modules of the page need no browser.
+// What the replay of each bundled lesson says, and where it ends. These modules of the page need no browser.
 
 const assert = require("node:assert/strict");
 const { readdirSync, readFileSync } = require("node:fs");
@@ -15,13 +15,19 @@ function addressOf(name) {
     /^(import .* from )"(.+)";$/gm,
     (_, head, path) => `${head}"${addressOf(path)}";`,
   );
-  return `data:text/javascript;base64,${btoa(String.fromCharCode(...Buffer.from(linked)))}`;
+  return `data:text/javascript;base64,${Buffer.from(linked).toString("base64")}`;
+}
+
+// The recorded steps of a lesson. Those of `NAME-without` are its contrast.
+function stepsOf(name) {
+  const json = JSON.parse(readFileSync(join(CRATES, `lessons/recorded/${name}.json`), "utf8"));
+  return json.steps ?? json;
 }
 
 async function recordingsOf(name) {
   const { RecordedLesson } = await import(addressOf("recorded_lesson.js"));
-  const steps = JSON.parse(readFileSync(join(CRATES, `lessons/recorded/${name}.json`), "utf8"));
-  return new RecordedLesson({ picture: "cluster" }, steps).steps.map(({ recording }) => recording);
+  const { steps } = new RecordedLesson({ picture: "cluster" }, stepsOf(name));
+  return steps.map(({ recording }) => recording);
 }
 
 // Each vote that the captions tell, as [voter, term, candidate]. A refusal tells one if that is its reason.
@@ -69,6 +75,62 @@ for (const file of readdirSync(join(CRATES, "lessons/course"))) {
     assert.deepEqual(commits, [...new Set(commits)], "an entry is committed twice");
   });
 }
+
+// The step at which each contrast stops, from 1. In all but `vote`, the clients' answers differ there for the last time.
+const DECISIVE = {
+  minority: 1,
+  election: 4,
+  power: 5,
+  vote: 7,
+  "split-vote": 5,
+  "stale-read": 3,
+  snapshot: 5,
+  "partial-partition": 6,
+  "truncated-log": 6,
+};
+
+// The nodes, messages and terms that a text names.
+const factsIn = (text) => text.match(/\bn\d\b|(?<=["“])\w[^"”]*(?=["”])|term \d+|no leader/g);
+
+for (const file of readdirSync(join(CRATES, "lessons/recorded"))) {
+  const name = file.replace(".json", "");
+  test(`each step of ${name} ends with its result, in the caption and in the picture`, async () => {
+    const { momentsOf, replayOf } = await import(addressOf("moments.js"));
+    const steps = stepsOf(name);
+    for (const [at, recording] of (await recordingsOf(name)).entries()) {
+      const { moments, pace } = replayOf(recording, momentsOf(recording));
+      const end = pace.toRecording(pace.length);
+      const { words } = moments.findLast((moment) => moment.at <= end);
+      assert.match(words, /^Result: /, `step ${at + 1}`);
+      assert.deepEqual(factsIn(words), factsIn(steps[at].seen), words);
+      const { roles, progress, entries, queues } = recording;
+      const later = [roles, progress, entries, queues].flat(2).filter((change) => change.at > end);
+      assert.deepEqual(later, [], `step ${at + 1} ends before its picture does`);
+    }
+  });
+  if (!name.endsWith("-without")) continue;
+  const lesson = name.replace("-without", "");
+  test(`the contrast of ${lesson} stops where its sides differ`, async () => {
+    const { decisiveStep } = await import(addressOf("contrast.js"));
+    const runs = await Promise.all([lesson, name].map(recordingsOf));
+    const at = decisiveStep(...runs.map((run) => run.map((recording) => ({ recording }))));
+    assert.equal(at + 1, DECISIVE[lesson]);
+    assert.notEqual(runs[0][at].result, runs[1][at].result);
+  });
+}
+
+test("a node's queue gets a message when the node applies its entry, and never one that is not committed", async () => {
+  const queuesAt = (recording, time) =>
+    recording.nodes.map((_, node) => recording.queue(node, time).map(({ name }) => name));
+  const [isolated, sent, healed] = await recordingsOf("minority");
+  assert.deepEqual(queuesAt(isolated, isolated.end), [[], [], []]);
+  const appended = sent.entries[1].at(-1).at;
+  assert.deepEqual(queuesAt(sent, appended), [[], [], []]);
+  assert.deepEqual(queuesAt(sent, sent.end), [[], ["coat"], ["coat"]]);
+  assert.deepEqual(queuesAt(healed, healed.end), [["coat"], ["coat"], ["coat"]]);
+  const restored = (await recordingsOf("snapshot"))[3];
+  assert.deepEqual(queuesAt(restored, restored.end)[2], ["plum", "quince"]);
+});
 
 test("the details say why a vote was refused, why an entry is not committed, and where logs part", async () => {
   const { explain } = await import(addressOf("explanations.js"));

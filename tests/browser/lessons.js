@@ -23,6 +23,7 @@ const LESSONS = {
   fifo: /received “second”, “third”\./,
   replacement: /n\d is removed; n1, n\d, n4 vote\./,
 };
+const ON_QUEUES = ["visibility", "duplicate", "lost-response", "fifo"];
 // What each lesson breaks without its rule.
 const CONTRASTS = {
   minority: "✗ “hat” was acknowledged, but is lost.",
@@ -37,6 +38,7 @@ const CONTRASTS = {
 };
 // What the replay of a step must tell in lessons that only the simulator runs.
 const TOLD = {
+  "vote/7": /n2 hears of term 3, and is a follower now\..*Result: n1 leads in term 3\./,
   "split-vote/3":
     /n2 votes for itself in term 2\..*n3 does not vote for n2 in term 2: it has voted for itself/,
   "partial-partition/5": /n2 would not vote for n3 in term 2: the lease of its last leader/,
@@ -179,6 +181,12 @@ describe("lessons", () => {
         if ((await command.count()) > 0)
           cluster.zonemq(...(await command.textContent()).split(" ").slice(1));
         seen.push(await step(page));
+        if (number === 1) {
+          const notes = await page.getByText("a real node holds a trial election").count();
+          assert.equal(notes, Number(!ON_QUEUES.includes(lesson)));
+          const drawn = await page.locator(".lesson .stage text").allTextContents();
+          assert.ok(!drawn.includes("queue"), "only the simulator knows each node's queue");
+        }
         await assertPictureIsTrue(page, number < steps ? isolatedNodes() : null);
         if (lesson === "minority" && number === 1) assert.match(await replayed(page), HAT);
         if (number < steps) await next(page);
@@ -335,7 +343,8 @@ describe("lessons", () => {
           active.some(({ kind }) => kind === "cut") ? null : isolated,
         );
         const story = await replayed(page);
-        assert.notEqual(story.trim(), "", `${lesson}, step ${number}`);
+        const last = await page.locator(".lesson > .played .moment").textContent();
+        assert.match(last, /^Result: ./, `${lesson}, step ${number}`);
         const told = TOLD[`${lesson.slice(1)}/${number}`];
         if (told !== undefined) assert.match(story, told);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
@@ -385,6 +394,38 @@ describe("lessons", () => {
     await replay.getByText("Legend").click();
     await quorum.waitFor();
     await page.close();
+  });
+
+  test("after a click on an answer, the arrow key plays the step, and keeps the answer", async () => {
+    const page = await openLecture("minority/1");
+    await page.getByLabel("Yes, it is the leader").click();
+    await page.keyboard.press("ArrowRight");
+    await page.getByRole("button", { name: "Skip to the result" }).waitFor();
+    await page.keyboard.press("ArrowRight");
+    await page.getByText("✗ You guessed “Yes, it is the leader”.").waitFor();
+    await page.close();
+  });
+
+  test("a contrast that plays by itself stops where the clients' answers differ", async () => {
+    const page = await openLecture("minority/5");
+    await page.getByRole("button", { name: "Play both" }).click();
+    await page.locator(".verdict.is-broken").waitFor();
+    const [withRule, without] = await page.locator(".contrast .moment").allTextContents();
+    assert.match(withRule, /^Result: n1 did not acknowledge “hat”/);
+    assert.match(without, /^Result: n1 acknowledged “hat”/);
+    await page.close();
+  });
+
+  test("the console and the lecture list the lessons in two parts", async () => {
+    for (const page of [await open("learn"), await openLecture("")]) {
+      const items = page.locator("#lessons :is(h2, a)");
+      await items.first().waitFor();
+      const texts = await items.allTextContents();
+      assert.deepEqual(texts.slice(0, 2), ["Part 1: Raft", "One node is not enough"]);
+      assert.deepEqual(texts.slice(-5, -3), ["Part 2: Queues", "The visibility timeout"]);
+      assert.deepEqual(await barriers(page), []);
+      await page.close();
+    }
   });
 
   test("presenter keys and the Back button move by steps, and the font size grows with the screen", async () => {

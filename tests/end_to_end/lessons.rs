@@ -20,6 +20,8 @@ async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
     cluster.leader().await;
     let listed = binary::run(&["learn"]);
     let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
+    assert!(listed.starts_with("Part 1: Raft\n"), "{listed}");
+    let (on_raft, _) = listed.split_once("Part 2: Queues\n").expect("a heading");
     // Expected output of each lesson, in addition to its own checks.
     let seen = [
         ("quorum", "did not acknowledge \"cheese\""),
@@ -36,6 +38,8 @@ async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
         assert!(listed.contains(lesson), "{lesson} is not listed: {listed}");
         let actual = played(&cluster, lesson);
         assert!(actual.contains(seen), "{lesson} has not seen {seen}");
+        let has_note = actual.contains("Unlike in the Raft paper");
+        assert_eq!(has_note, on_raft.contains(&format!("\n{lesson}: ")));
         cluster.caught_up().await;
         let active = cluster.fault_json("status");
         assert_eq!(active["faults"].as_array().map(Vec::len), Some(0));

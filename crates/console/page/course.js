@@ -1,7 +1,7 @@
 // Recorded lessons with their list, in the lecture file and in the sandbox.
 
 import { byId, element } from "./elements.js";
-import { LessonView, presenterKey } from "./lesson.js";
+import { LessonView, lessonItems, presenterKey } from "./lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 
 export class CourseView {
@@ -17,14 +17,7 @@ export class CourseView {
     this.prefix = prefix;
     this.linksOf = linksOf;
     this.view = new LessonView(byId("lesson"));
-    const item = (lesson) =>
-      element(
-        "li",
-        {},
-        element("a", { href: this.addressOf(lesson) }, lesson.title),
-        element("p", {}, lesson.goal),
-      );
-    byId("lessons").append(...course.lessons.map(item));
+    byId("lessons").append(...lessonItems(course, (lesson) => this.addressOf(lesson)));
     // A presenter's key starts the first lesson. This listener comes after that of the lesson, which may just have ended.
     addEventListener("keydown", (event) => {
       if (

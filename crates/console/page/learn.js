@@ -2,7 +2,7 @@
 
 import { cluster, isSharded, own } from "./cluster.js";
 import { byId, element, say } from "./elements.js";
-import { LessonView } from "./lesson.js";
+import { LessonView, lessonItems } from "./lesson.js";
 import { LiveLesson } from "./live_lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 import { get } from "./requests.js";
@@ -25,11 +25,7 @@ async function load() {
   try {
     course = await get("/console/lessons");
     say(byId("learn-said"), "");
-    byId("lessons").append(
-      ...course.lessons.map(({ name, title, goal }) =>
-        element("li", {}, element("a", { href: `#learn=${name}` }, title), element("p", {}, goal)),
-      ),
-    );
+    byId("lessons").append(...lessonItems(course, ({ name }) => `#learn=${name}`));
     drawLearn();
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
@@ -82,6 +78,7 @@ async function open() {
   if (isLive)
     other.push(
       " · This happens on your cluster. ",
+      lesson.elections === "paper" ? `${course.real_elections} ` : "",
       element("a", { href: `#learn=${name}/1` }, "Watch a recording"),
     );
   else if (canBreak() && !lesson.is_simulated)

@@ -95,13 +95,29 @@ function labelOf({ act }) {
 const decidingTime = ({ calls }) =>
   calls.length === 0 ? undefined : Math.max(...calls.map(({ to }) => to));
 
-// The keys of a presenter's remote control: 1 for forwards, -1 for backwards, or 0. Controls keep their own keys.
+// The keys of a presenter's remote control: 1 for forwards, -1 for backwards, or 0. Controls keep their own keys,
+// except that ← and → do not change the answer to a question. ↑ and ↓ do that.
 export function presenterKey({ key, target, ctrlKey, metaKey, altKey }) {
   if (ctrlKey || metaKey || altKey) return 0;
-  if (key.startsWith("Arrow") && target.closest("input, select")) return 0;
+  if (key.startsWith("Arrow") && target.closest("input:not([name=guess]), select")) return 0;
   if (key === " " && target.closest("input, select, button, summary")) return 0;
   return { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 }[key] ?? 0;
 }
+
+/** The items of the list of lessons. A heading stands before the first lesson of each part.
+ * @type {(course: any, addressOf: (lesson: any) => string) => Element[]} */
+export const lessonItems = ({ lessons, parts }, addressOf) =>
+  lessons.flatMap((lesson, at) => [
+    ...parts
+      .filter(({ first }) => first === lesson.name)
+      .map(({ title }) => element("li", { class: "part" }, element("h2", {}, title))),
+    element(
+      "li",
+      { value: at + 1 },
+      element("a", { href: addressOf(lesson) }, lesson.title),
+      element("p", {}, lesson.goal),
+    ),
+  ]);
 
 export class LessonView {
   constructor(parent) {
@@ -230,11 +246,14 @@ export class LessonView {
   }
 
   // What the signs mean that no earlier lesson has. It stands below the picture of the first step.
-  get newSigns() {
+  newSigns({ shows }) {
     const { course, lesson, number } = this;
     const known = course.lessons.slice(0, course.lessons.indexOf(lesson)).flatMap(signsOfLesson);
-    const signs = signsOfLesson(lesson).filter((sign) => number === 0 && !known.includes(sign));
-    return signs.map((sign) => SIGNS[sign]).join(" ");
+    const signs = number === 0 ? signsOfLesson({ ...lesson, shows }) : [];
+    return signs
+      .filter((sign) => !known.includes(sign))
+      .map((sign) => SIGNS[sign])
+      .join(" ");
   }
 
   // The step before it is done.
@@ -280,7 +299,7 @@ export class LessonView {
         this.phase = "asked";
         const { recording, at } = await this.giver.before(number);
         if (turn === this.turn && this.phase === "asked")
-          this.player.preview(recording, at, this.newSigns);
+          this.player.preview(recording, at, this.newSigns(recording));
       }
     } catch (error) {
       if (turn === this.turn) say(this.said, error.message, "bad");

@@ -13,6 +13,9 @@ pub const LEAST_NODES: usize = 3;
 pub const SENDER_WAITS_SECONDS: u64 = 2;
 /// The message group of all messages in the FIFO queue.
 pub const MESSAGE_GROUP: &str = "one-group";
+/// What a lesson with the elections of the paper says when it runs on a real cluster.
+const REAL_ELECTIONS: &str = "Unlike in the Raft paper, a real node holds a trial election, the pre-vote, before it \
+                              becomes a candidate.";
 
 macro_rules! files {
     ($folder:literal, $end:literal: $($name:literal)+) => {
@@ -23,10 +26,21 @@ pub(crate) use files;
 
 /// The name and the file of each bundled lesson, in their recommended order.
 pub const BUNDLED: &[(&str, &str)] = files! { "course", ".toml":
-    "single-node" "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
-    "replacement" "vote" "split-vote" "log-repair" "old-term" "own-term" "stale-read" "snapshot"
-    "partial-partition" "truncated-log"
+    "single-node" "quorum" "leader-loss" "minority" "election" "power" "replacement" "vote" "split-vote"
+    "log-repair" "old-term" "own-term" "stale-read" "snapshot" "partial-partition" "truncated-log"
+    "visibility" "duplicate" "lost-response" "fifo"
 };
+
+const PARTS: [Part; 2] = [
+    Part {
+        title: "Part 1: Raft",
+        first: "single-node",
+    },
+    Part {
+        title: "Part 2: Queues",
+        first: "visibility",
+    },
+];
 
 const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
     "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
@@ -35,6 +49,14 @@ const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
     "snapshot-without" "partial-partition" "partial-partition-without" "truncated-log" "truncated-log-without"
     "single-node" "own-term"
 };
+
+/// A run of lessons with a heading of its own. It ends where the next part begins.
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Part {
+    title: &'static str,
+    /// The name of its first lesson.
+    first: &'static str,
+}
 
 /// Lessons with their common settings, for a page.
 #[derive(Clone, Debug, Serialize)]
@@ -46,6 +68,10 @@ pub struct Course {
     rules: BTreeMap<&'static str, &'static str>,
     /// The terms that are defined where the course first uses them.
     pub glossary: &'static [Definition],
+    /// The sentence for a lesson that has the elections of the paper, and runs on a real cluster.
+    pub real_elections: &'static str,
+    /// Only the bundled course has parts.
+    parts: &'static [Part],
     /// The lessons, in their recommended order.
     pub lessons: Vec<Lesson>,
 }
@@ -59,13 +85,24 @@ impl Course {
             message_group: MESSAGE_GROUP,
             rules: Rule::ALL.map(|rule| (rule.name(), rule.title())).into(),
             glossary: &GLOSSARY,
+            real_elections: REAL_ELECTIONS,
+            parts: &[],
             lessons,
         }
     }
 
     /// The bundled lessons.
     pub fn bundled() -> Course {
-        Course::of(BUNDLED.iter().filter_map(|(name, _)| named(name)).collect())
+        Course {
+            parts: &PARTS,
+            ..Course::of(BUNDLED.iter().filter_map(|(name, _)| named(name)).collect())
+        }
+    }
+
+    /// The heading of the part that begins with this lesson.
+    pub fn heading_before(&self, lesson: &Lesson) -> Option<&'static str> {
+        let part = self.parts.iter().find(|part| part.first == lesson.name);
+        part.map(|part| part.title)
     }
 }
 
@@ -92,7 +129,7 @@ mod tests {
     use serde::de::IgnoredAny;
 
     use super::*;
-    use crate::{Action, Check, Control, RecordedStep, Step, Story, Timing};
+    use crate::{Action, Check, Control, Elections, Picture, RecordedStep, Step, Story, Timing};
 
     fn lessons() -> Vec<Lesson> {
         BUNDLED
@@ -147,6 +184,31 @@ mod tests {
             Rule::ALL.iter().all(|rule| shown.contains(rule)),
             "{shown:?}"
         );
+    }
+
+    #[test]
+    fn lessons_on_queues_are_the_second_part() {
+        let course = Course::bundled();
+        let mut heading = None;
+        for lesson in &course.lessons {
+            heading = course.heading_before(lesson).or(heading);
+            let part = &PARTS[usize::from(lesson.picture == Picture::Queue)];
+            assert_eq!(heading, Some(part.title), "{}", lesson.name);
+        }
+    }
+
+    #[test]
+    fn clusters_hold_the_elections_of_the_paper_until_a_lesson_explains_the_pre_vote() {
+        let explains = |lesson: &Lesson| {
+            let mut steps = lesson.steps.iter();
+            steps.any(|step| format!("{} {}", step.says, step.why).contains("pre-vote"))
+        };
+        let lessons = lessons();
+        let first = lessons.iter().position(explains).unwrap();
+        assert_eq!(lessons[first].name, "partial-partition");
+        for lesson in lessons[..first].iter().filter(|it| it.voters > 1) {
+            assert_eq!(lesson.elections, Elections::Paper, "{}", lesson.name);
+        }
     }
 
     #[test]

@@ -108,10 +108,16 @@ const fn define(term: &'static str, means: &'static str) -> Definition {
     Definition { term, means }
 }
 
-pub(crate) const GLOSSARY: [Definition; 14] = [
+pub(crate) const GLOSSARY: [Definition; 17] = [
     define(
         "Raft",
         "the algorithm with which the nodes agree on one log.",
+    ),
+    define("leader", "the elected node that orders all requests."),
+    define("follower", "a node that copies the leader’s log."),
+    define(
+        "candidate",
+        "a node that asks for votes to become the leader.",
     ),
     define(
         "log",

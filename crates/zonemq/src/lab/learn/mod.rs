@@ -26,7 +26,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use zonemq_lessons::{Course, Lesson, Step};
+use zonemq_lessons::{Course, Elections, Lesson, Step};
 
 pub(crate) use self::args::LearnArgs;
 use self::runner::LessonRunner;
@@ -96,16 +96,19 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
 }
 
 fn list(data_option: &str) {
-    let lessons = Course::bundled().lessons;
-    for lesson in &lessons {
+    let course = Course::bundled();
+    for lesson in &course.lessons {
+        if let Some(heading) = course.heading_before(lesson) {
+            print_line!("{heading}\n");
+        }
         print_line!(
-            "{}: {}\n{}",
+            "{}: {}\n{}\n",
             lesson.name,
             lesson.title,
             labelled("", &lesson.goal)
         );
     }
-    let first = lessons.iter().find(|lesson| !lesson.is_simulated);
+    let first = course.lessons.iter().find(|lesson| !lesson.is_simulated);
     print_line!(
         "Start a lesson with `zonemq learn LESSON{data_option}` while the cluster of `zonemq up` is running. The \
          first one for it is `{}`.",
@@ -123,6 +126,9 @@ async fn run_lesson(
         print_line!("{}\n", labelled("Source:", source));
     }
     let course = Course::bundled();
+    if lesson.elections == Elections::Paper {
+        print_line!("{}\n", labelled("Note:", course.real_elections));
+    }
     let mut undefined = course.glossary.to_vec();
     let mut define = |text: &str| {
         for new in undefined.extract_if(.., |definition| definition.is_used_in(text)) {
