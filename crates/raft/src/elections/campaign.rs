@@ -7,7 +7,7 @@ use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 use tokio::time::{sleep_until, timeout, timeout_at};
-use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_bug_injection::{Bug, holds_paper_elections, is_injected};
 use zonemq_recording::ElectionStep;
 use zonemq_world::Random;
 
@@ -140,6 +140,10 @@ impl Elections {
     async fn until_gone(&self, leader: NodeId) -> Action {
         loop {
             self.peers.gone(leader, self.guard.group).await;
+            // In the paper, only its silence reveals that a leader has crashed.
+            if holds_paper_elections() {
+                return pending().await;
+            }
             if let Action::SetLeaseTimer(until) = self.step(Event::ConnectionClosed) {
                 self.sleep_until(until).await;
             }

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
+use zonemq_bug_injection::holds_paper_elections;
+
 use super::{Machine, Time, View};
 use crate::timing::{PROGRESS_BYTES, QUORUM_LEASE, STALL_LIMIT, STEP_DOWN_PAUSE};
 use crate::types::{LogId, NodeId, Vote};
@@ -31,7 +33,8 @@ impl Machine {
 
     /// Whether the next heartbeat is sent. A follower that hears a leader votes for no other node. With four voters or
     /// more, a leader without a majority that reaches one of them would keep that vote from the majority that the
-    /// others need; with three it would not. So it pauses its heartbeats from time to time.
+    /// others need; with three it would not. So it pauses its heartbeats from time to time. The paper has no
+    /// leases, and so no such pause.
     pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
         let leads_for = view.now.saturating_sub(self.led_since);
         let unanswered_for = view.quorum_age.unwrap_or(leads_for);
@@ -39,18 +42,19 @@ impl Machine {
             return true;
         };
         let turns = over.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
-        view.members.all_voters().len() <= 3 || turns % 2 == 1
+        view.members.all_voters().len() <= 3 || turns % 2 == 1 || holds_paper_elections()
     }
 
     /// Whether this node leaves its term now: entries have waited for a majority for too long, and the other voters can
-    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries.
+    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries. In the paper, only
+    /// a later term deposes a leader.
     pub(in crate::elections) fn steps_down(
         &mut self,
         view: &View,
         progress: &Progress,
         bytes_of: impl Fn(Range<u64>) -> usize,
     ) -> bool {
-        if !can_be_replaced(view, progress) {
+        if holds_paper_elections() || !can_be_replaced(view, progress) {
             self.stall = Stall::default();
             return false;
         }
