@@ -362,6 +362,11 @@ impl Group {
         applied::applied_index(&self.applied).unwrap_or(0)
     }
 
+    /// The term of an entry of the log. `None` if it is purged, or beyond the end.
+    pub fn term_at(&self, index: u64) -> Option<u64> {
+        self.service.log.term_at(index)
+    }
+
     /// Waits until this entry is applied. Never returns if Raft ends before.
     pub async fn until_applied(&self, index: u64) {
         let wait = self.raft.wait(None);

@@ -77,7 +77,11 @@ impl NodeState {
     pub(crate) fn update(&mut self, what: &EventKind) {
         match what {
             EventKind::Role(role, term) => (self.role, self.term) = (*role, *term),
-            EventKind::Opened(last) => (self.last, self.durable) = (*last, *last),
+            EventKind::Opened(last) => {
+                (self.last, self.durable) = (*last, *last);
+                // The commit index is not stored, so a node forgets it with its process.
+                (self.committed, self.applied) = (0, 0);
+            }
             EventKind::Appended { to, .. } => self.last = *to,
             EventKind::Removed(entries) => {
                 let first = entries.iter().map(|entry| entry.index).min();

@@ -97,7 +97,8 @@ fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
             EventKind::Removed(entries) => Some(entries),
             _ => None,
         });
-        for entry in removed.flatten().chain(&track.buffer.commands) {
+        let entries = removed.flatten().chain(&track.buffer.commands);
+        for entry in entries.filter(|entry| !entry.command.is_empty()) {
             commands.insert((entry.term, entry.index), entry.command.to_string());
         }
     }
@@ -125,6 +126,7 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
     let first = track.time(track.recorded.complete_from);
     recording.roles.push(role(first, now));
     recording.progress.push(progress(first, now));
+    let command_of = |term, index| commands.get(&(term, index)).cloned().unwrap_or_default();
     let known = |at, last| {
         let known = old_entries(track, last).into_values();
         known.map(move |entry| Entry {
@@ -132,7 +134,7 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
             node,
             index: entry.index,
             term: entry.term,
-            command: entry.command.to_string(),
+            command: command_of(entry.term, entry.index),
         })
     };
     recording.entries.extend(known(first, now.last));
@@ -159,7 +161,7 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
                 node,
                 index,
                 term,
-                command: commands.get(&(term, index)).cloned().unwrap_or_default(),
+                command: command_of(term, index),
             }));
         }
     }

@@ -38,8 +38,8 @@ pub(crate) struct Invariants {
 #[derive(Debug, Default)]
 struct Seen {
     leaders: BTreeMap<u64, HostIndex>,
-    /// The last committed entry of each term.
-    committed: BTreeMap<u64, u64>,
+    /// By term: the last entry that a node in this term has known to be committed, as its index and its own term.
+    committed: BTreeMap<u64, (u64, u64)>,
     /// The term of each applied entry, and the first node that applied it.
     applied: BTreeMap<u64, (u64, HostIndex)>,
     /// The hash of the state after an entry, and the first node that had it.
@@ -99,7 +99,7 @@ impl Invariants {
             }
             self.check_log(cluster, index, id, status);
             if status.role == Role::Leader {
-                self.check_leader(cluster, index, id, status);
+                self.check_leader(cluster, index, &group, status);
                 self.note_durable(cluster, &group, status);
                 if id == GroupId::CLUSTER {
                     self.check_voters(cluster, &group, status);
@@ -108,12 +108,8 @@ impl Invariants {
                     self.check_copies(cluster, &group);
                 }
             }
-            let last = self
-                .seen(id)
-                .committed
-                .entry(status.committed_term)
-                .or_default();
-            *last = status.committed_index.max(*last);
+            let last = self.seen(id).committed.entry(status.term).or_default();
+            *last = (status.committed_index, status.committed_term).max(*last);
         }
     }
 
@@ -184,10 +180,10 @@ impl Invariants {
         &mut self,
         cluster: &Cluster,
         index: HostIndex,
-        group: GroupId,
+        replica: &Group,
         status: GroupStatus,
     ) {
-        let term = status.term;
+        let (group, term) = (replica.id(), status.term);
         let mut is_new = false;
         let known = *self.seen(group).leaders.entry(term).or_insert_with(|| {
             is_new = true;
@@ -205,24 +201,26 @@ impl Invariants {
                 &format!("{other} and {name} both led in term {term}"),
             );
         }
-        let committed = self
-            .seen(group)
-            .committed
-            .range(..term)
-            .map(|(_, last)| *last)
-            .max();
-        if is_new && committed.is_some_and(|committed| committed > status.last_log_index) {
-            self.report_of(
-                group,
-                Broken::LeaderCompleteness,
-                &format!(
-                    "{name} leads in term {term} with a log that ends at {}, though \
-                 entry {} is committed",
-                    status.last_log_index,
-                    committed.unwrap_or_default()
-                ),
-            );
-        }
+        let earlier = self.seen(group).committed.range(..term);
+        let Some((entry, its_term)) = earlier.map(|(_, last)| *last).max().filter(|_| is_new)
+        else {
+            return;
+        };
+        // Logs that agree on one entry agree on all earlier ones. A purged entry was applied, which `check_log` covers.
+        let instead = match replica.term_at(entry) {
+            _ if entry > status.last_log_index => {
+                format!("a log that ends at {}", status.last_log_index)
+            }
+            Some(other) if other != its_term => format!("one of term {other} in its place"),
+            _ => return,
+        };
+        self.report_of(
+            group,
+            Broken::LeaderCompleteness,
+            &format!(
+                "entry {entry} of term {its_term} is committed, but {name} leads in term {term} with {instead}"
+            ),
+        );
     }
 
     /// An id always belongs to the same node.

@@ -23,17 +23,15 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentLocation;
-use zonemq_recording::{ElectionStep, EntryCommand, EventKind, Recorder};
+use zonemq_recording::{ElectionStep, EventKind, Recorder};
 use zonemq_wal::{EntryId, GroupId, ReadError, Record, RecoveredGroup, Wal, WalFailed};
 
 use crate::codec::{self, DecodeError};
-use crate::storage::entry::{self, EntrySummary};
+use crate::storage::entry;
 use crate::types::{LogEntry, LogId, NO_NODE, NodeId, TypeConfig, Vote};
 
 /// The entries of one append request are limited to this size, but there is always at least one.
 const READ_BYTES: usize = 2 << 20;
-/// The most removed entries that are recorded at once.
-const MAX_REMOVED: usize = 100;
 /// More than this is not read in the caller's task, because heartbeats would wait for it.
 const READ_IN_PLACE_BYTES: usize = 64 << 10;
 
@@ -98,9 +96,9 @@ impl LogStore {
         let purged = recovered.purged.as_ref();
         let purged = purged.map(|(_, purged)| codec::decode(purged));
         let purged: Option<LogId> = purged.transpose()?;
-        let last = recovered.entries.back().copied().map(log_id).or(purged);
-        let log = Log::recovered(vote.transpose()?, purged, last);
-        if let Some(last) = last {
+        let entries = recovered.entries.iter().copied().map(log_id);
+        let log = Log::recovered(vote.transpose()?, purged, entries);
+        if let Some(last) = log.last {
             recorder.record(EventKind::Opened(last.index));
         }
         Ok(LogStore {
@@ -130,6 +128,11 @@ impl LogStore {
     /// The last entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.locked().last
+    }
+
+    /// See [`Group::term_at`](crate::Group::term_at).
+    pub(crate) fn term_at(&self, index: u64) -> Option<u64> {
+        self.locked().term_at(index)
     }
 
     /// The range of entries that are durable and not purged: the first index, and the index after the last.
@@ -420,11 +423,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
-        let removed = self.locked().truncate_after(last_log_id);
-        let commands = removed.iter().take(MAX_REMOVED);
-        let commands = commands.map(|entry| EntryCommand::from(&EntrySummary::of(entry)));
+        let removed = self.locked().commands_after(last_log_id);
+        self.locked().truncate_after(last_log_id);
         if !removed.is_empty() {
-            self.recorder.record(EventKind::Removed(commands.collect()));
+            self.recorder.record(EventKind::Removed(removed));
         }
         self.append_without_waiting(Record::TruncateAfter {
             group: self.group,

@@ -5,13 +5,17 @@ use std::ops::Range;
 use std::time::Duration;
 
 use openraft::EntryPayload;
+use zonemq_recording::EntryCommand;
 
+use crate::storage::entry::EntrySummary;
 use crate::types::{LogEntry, LogId, NodeId, Vote};
 
 /// The latest entries are kept in memory up to this size at most. Entries that are not durable yet are always kept.
 pub(super) const TAIL_BYTES: usize = 16 << 20;
 /// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 128;
+/// The most removed entries that a recording describes.
+const MAX_DESCRIBED: usize = 100;
 
 /// The bounds and latest entries of one log.
 #[derive(Debug, Default)]
@@ -23,6 +27,8 @@ pub(super) struct Log {
     /// The first entry that is not purged.
     pub(super) first: u64,
     pub(super) last: Option<LogId>,
+    /// The first entry of each term in the log, in order. The earliest one may be purged.
+    term_starts: Vec<LogId>,
     /// The latest entries, without gaps, up to the last one.
     pub(super) tail: VecDeque<LogEntry>,
     tail_bytes: usize,
@@ -48,17 +54,41 @@ fn memory_bytes(entry: &LogEntry) -> usize {
 
 impl Log {
     /// The state after recovery: everything is durable, and no entry is in memory.
-    pub(super) fn recovered(vote: Option<Vote>, purged: Option<LogId>, last: Option<LogId>) -> Log {
+    pub(super) fn recovered(
+        vote: Option<Vote>,
+        purged: Option<LogId>,
+        entries: impl Iterator<Item = LogId>,
+    ) -> Log {
         let mut log = Log {
             vote,
             purged,
             first: purged.map_or(0, |purged| purged.index + 1),
-            last,
+            last: purged,
             tail_limit: TAIL_BYTES,
             ..Log::default()
         };
+        entries.for_each(|entry| log.extend_to(entry));
         log.durable_until = log.next_index();
         log
+    }
+
+    fn extend_to(&mut self, entry: LogId) {
+        let term = self.term_starts.last().map(|start| start.leader_id.term);
+        if term != Some(entry.leader_id.term) {
+            self.term_starts.push(entry);
+        }
+        self.last = Some(entry);
+    }
+
+    /// The term of an entry, even if it is only on disk. `None` if the log does not have the entry.
+    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
+        let start = self
+            .term_starts
+            .iter()
+            .rfind(|start| start.index <= index)?;
+        (self.first..self.next_index())
+            .contains(&index)
+            .then_some(start.leader_id.term)
     }
 
     pub(super) fn next_index(&self) -> u64 {
@@ -76,7 +106,7 @@ impl Log {
             self.proposed.push_back(entry.log_id.index);
         }
         self.tail_bytes += memory_bytes(&entry);
-        self.last = Some(entry.log_id);
+        self.extend_to(entry.log_id);
         self.tail.push_back(entry);
         self.shorten_tail();
     }
@@ -115,11 +145,27 @@ impl Log {
         }
     }
 
-    /// Removes all later entries. Returns those that were in memory, in the order of the log.
-    pub(super) fn truncate_after(&mut self, last: Option<LogId>) -> VecDeque<LogEntry> {
+    /// Describes the entries after this one for a recording, at most [`MAX_DESCRIBED`]. An entry that is only on disk has
+    /// an empty command.
+    pub(super) fn commands_after(&self, last: Option<LogId>) -> Vec<EntryCommand> {
+        let describe = |index| match self.get(index) {
+            Some(entry) => Some(EntryCommand::from(&EntrySummary::of(entry))),
+            None => Some(EntryCommand {
+                index,
+                term: self.term_at(index)?,
+                command: Box::default(),
+            }),
+        };
+        let first = last.map_or(0, |last| last.index + 1).max(self.first);
+        let indexes = (first..self.next_index()).take(MAX_DESCRIBED);
+        indexes.filter_map(describe).collect()
+    }
+
+    /// Removes all later entries.
+    pub(super) fn truncate_after(&mut self, last: Option<LogId>) {
         let next = last.map_or(0, |last| last.index + 1);
         if next >= self.next_index() {
-            return VecDeque::new();
+            return;
         }
         let kept = self.tail.partition_point(|entry| entry.log_id.index < next);
         let removed = self.tail.split_off(kept);
@@ -127,13 +173,17 @@ impl Log {
         self.proposed.retain(|index| *index < next);
         self.truncations += 1;
         self.durable_until = self.durable_until.min(next);
+        self.term_starts.retain(|start| start.index < next);
         self.last = last;
-        removed
     }
 
     pub(super) fn purge_through(&mut self, log_id: LogId) {
         self.purged = Some(log_id);
         self.first = log_id.index + 1;
+        let begun = self
+            .term_starts
+            .partition_point(|start| start.index <= self.first);
+        self.term_starts.drain(..begun.saturating_sub(1));
         if self.last.is_none_or(|last| last.index < log_id.index) {
             // A snapshot has replaced the whole log.
             self.tail.clear();
