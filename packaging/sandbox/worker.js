@@ -32,8 +32,8 @@ function environment(module) {
 }
 
 // Each run needs an instance of its own, as the program needs a process. `task` is the file of an exercise that is not
-// bundled.
-async function play(file, exercise, task) {
+// bundled. `trial` chooses the script in which a written rule is tried.
+async function play(file, exercise, task, trial) {
   const module = await compiled;
   const [stdout, stderr] = [[], []];
   const files = new Map([[SCRIPT, new File(await file.arrayBuffer())]]);
@@ -41,7 +41,7 @@ async function play(file, exercise, task) {
   const graded = task === undefined ? exercise : TASK;
   const options = graded === undefined ? [] : [`--exercise=${graded}`];
   const wasi = new WASI(
-    ["zonemq-sim", "play", SCRIPT, "--for-page", ...options],
+    ["zonemq-sim", "play", SCRIPT, "--for-page", `--trial=${trial}`, ...options],
     [],
     [
       new OpenFile(new File([])),
@@ -71,7 +71,7 @@ async function play(file, exercise, task) {
   return { problem: `The script cannot be run: ${reason}` };
 }
 
-self.onmessage = async ({ data: { module, file, exercise, task } }) => {
+self.onmessage = async ({ data: { module, file, exercise, task, trial = 0 } }) => {
   if (module !== undefined) {
     compiled = compile(module);
     return;
@@ -79,5 +79,5 @@ self.onmessage = async ({ data: { module, file, exercise, task } }) => {
   const failed = (error) => ({
     problem: `The simulator has failed in this browser: ${error.message ?? error}`,
   });
-  postMessage(await play(file, exercise, task).catch(failed));
+  postMessage(await play(file, exercise, task, trial).catch(failed));
 };

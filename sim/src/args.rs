@@ -345,6 +345,9 @@ pub(crate) struct PlayArgs {
     /// Print all that the page of the sandbox needs, as JSON
     #[arg(long, hide = true)]
     pub(crate) for_page: bool,
+    /// Try a written rule in only one script: 0 is the file itself, and the prepared ones follow
+    #[arg(long, hide = true)]
+    pub(crate) trial: Option<usize>,
     /// Fail if the nodes have recorded anything else than the simulator has seen
     #[arg(long, hide = true)]
     pub(crate) check_recording: bool,

@@ -53,6 +53,7 @@ fn main() -> ExitCode {
                 || error.is::<shrink::NotBroken>()
                 || error.is::<case::ReplacesSource>()
                 || error.is::<lessons::BadScript>()
+                || error.is::<lessons::BadRule>()
             {
                 eprintln!("{error}");
             } else {

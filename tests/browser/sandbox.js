@@ -14,6 +14,7 @@ const { closeQuiet, online, openAt, screenshot } = require("./browser");
 const { faintTexts } = require("./contrast");
 const {
   act,
+  checkRule,
   choose,
   idle,
   illegibleTexts,
@@ -209,6 +210,7 @@ describe("the sandbox", () => {
 
   test("an election can be split and decided message by message", async () => {
     const page = await open();
+    await choose(page, "Elections", "As in zonemq, with a pre-vote");
     for (const names of [
       ["Stop election timers"],
       ["n1", "Crash"],
@@ -249,9 +251,12 @@ describe("the sandbox", () => {
     await closeQuiet(page, address);
   });
 
-  test("the paper's elections can be chosen, and are a part of the link", async () => {
-    const page = await open();
-    await choose(page, "Elections", "As in the Raft paper");
+  test("new scripts have the paper's elections, unless the pre-vote is removed, and old links keep zonemq's", async () => {
+    const old = Buffer.from('step = [{ do = "heal" }]').toString("base64url");
+    const page = await open({}, `#script=${old}`);
+    assert.equal(await page.getByLabel("Elections").inputValue(), "zonemq");
+    await page.goto(`${address}#script=`);
+    await page.getByRole("button", { name: "1. Heal" }).waitFor({ state: "detached" });
     for (const names of [["Stop election timers"], ["n1", "Crash"], ["All time out"]])
       await act(page, ...names);
     await page.reload();
@@ -259,7 +264,60 @@ describe("the sandbox", () => {
     assert.equal(await page.getByLabel("Elections").inputValue(), "paper");
     assert.match(await story(page), /n2 votes for itself in term 2/);
     assert.match(await story(page), /n3 votes for itself in term 2/);
+    await choose(page, "Remove a rule", "Hold a pre-vote, and respect the lease");
+    assert.equal(await page.getByLabel("Elections").inputValue(), "zonemq");
     await closeQuiet(page, address);
+  });
+
+  test("each node shows its queue only on request", async () => {
+    const page = await open({}, "");
+    const apples = async () => {
+      await page.getByRole("slider").press("End");
+      return page.locator(".stage text", { hasText: /^apple$/ }).count();
+    };
+    assert.equal(await apples(), 3);
+    await page.getByLabel("Show each node’s queue").check();
+    await idle(page);
+    assert.equal(await apples(), 6);
+    await closeQuiet(page, address);
+  });
+
+  test("a written rule gets its counterexample, stopped at the decision, and a right one is handed in as a link", async () => {
+    const page = await open({ height: 800 }, "#exercise=commit-rule");
+    const caption = () => page.locator("#played .moment").textContent();
+    const grade = () => zonemq("play", page.url(), "--exercise", "commit-rule").status;
+    await page.getByText("Your rule is judged beside them.").waitFor();
+    assert.match(await checkRule(page, "copies > nodes / 2"), /^✗ Broken\. .*“apple”.* lost/);
+    assert.match(await caption(), /copies = 2, nodes = 3, entry_term = 1, current_term = 3/);
+    assert.deepEqual([await page.evaluate(faintTexts), await barriers(page)], [[], []]);
+    await page.getByRole("button", { name: "Show the harm" }).click();
+    await idle(page);
+    assert.match(await caption(), /n3 leads in term 4 without it/);
+    assert.equal(await page.locator(".stage text", { hasText: /^apple$/ }).count(), 0);
+    assert.equal(grade(), 1);
+    const right = "2 * copies > nodes && entry_term == current_term";
+    assert.match(await checkRule(page, `${right} || copies == nodes`), /^≠ Differs/);
+    assert.match(await checkRule(page, right), /^✓ Agrees/);
+    await page.reload();
+    await page.getByText("✓ The exercise is solved.").waitFor();
+    assert.deepEqual([await page.locator("#rule").inputValue(), grade()], [right, 0]);
+    await closeQuiet(page, address);
+  });
+
+  test("text that is no rule has a message, and neither keeps nor gets a verdict", async () => {
+    const page = await open();
+    await choose(page, "Write a rule", "Is a log up to date?");
+    await page.getByText("The nodes obey your rule.").waitFor();
+    assert.match(await checkRule(page, "false"), /elect no leader/);
+    for (const [rule, message] of [
+      ["<b>true", "“b” at character 2"],
+      ["true || ".repeat(63), "has 504 characters"],
+    ]) {
+      assert.equal(await checkRule(page, rule), "");
+      assert.ok((await page.getByRole("alert").textContent()).includes(message), message);
+      assert.ok(await page.locator("#verdict").isHidden());
+    }
+    await page.close();
   });
 
   test("an exercise decides the size, the elections and the first steps", async () => {

@@ -8,7 +8,7 @@ const { pathToFileURL } = require("node:url");
 const { gzipSync } = require("node:zlib");
 const { after, before, test } = require("node:test");
 const { closeQuiet, openAt, start, stop } = require("./browser");
-const { act, choose, idle, steps, verdict } = require("./student");
+const { act, checkRule, choose, idle, steps, verdict } = require("./student");
 
 const REPOSITORY = join(__dirname, "../..");
 const PAGE = pathToFileURL(process.env.ZONEMQ_SANDBOX_PAGE).href;
@@ -38,33 +38,34 @@ test("the page has at most 8 MB compressed", () => {
 
 test("every lesson, contrast and solution has the same run in the browser as in the program", async () => {
   const page = await open(PAGE);
-  const inBrowser = (text, exercise) =>
+  const inBrowser = (text, exercise, trial) =>
     page.evaluate(
-      async ([text, exercise]) => {
+      async ([text, exercise, trial]) => {
         const { module, worker } = JSON.parse(document.getElementById("bundle").textContent);
         if (window.runner === undefined) {
           window.runner = new Worker(URL.createObjectURL(new Blob([worker])));
           window.runner.postMessage({ module });
         }
-        window.runner.postMessage({ file: new Blob([text]), exercise });
+        window.runner.postMessage({ file: new Blob([text]), exercise, trial });
         const { data } = await new Promise((done) =>
           window.runner.addEventListener("message", done, { once: true }),
         );
         return data.output ?? data.problem;
       },
-      [text, exercise],
+      [text, exercise, trial],
     );
-  const compare = async (file, text, options, exercise) => {
+  const compare = async (file, text, options, exercise, trial = 0) => {
     const { stdout } = spawnSync(
       process.env.ZONEMQ_SIM_BIN,
-      ["play", file, "--for-page", ...options],
+      ["play", file, "--for-page", `--trial=${trial}`, ...options],
       { maxBuffer: 1 << 28 },
     );
-    const [native, browser] = [stdout, await inBrowser(text, exercise)].map((json) => {
+    const [native, browser] = [stdout, await inBrowser(text, exercise, trial)].map((json) => {
       const { story, grade } = JSON.parse(json);
       return JSON.stringify([story, grade]);
     });
-    assert.ok(native === browser, `${basename(file)} ${options}`);
+    assert.ok(native === browser, `${basename(file)} ${options} ${trial}`);
+    return JSON.parse(stdout).trials ?? 0;
   };
   for (const file of filesIn("crates/lessons/course")) {
     const text = readFileSync(file, "utf8");
@@ -75,7 +76,9 @@ test("every lesson, contrast and solution has the same run in the browser as in 
   }
   for (const file of filesIn("sim/tests/solutions")) {
     const exercise = basename(file, ".toml");
-    await compare(file, readFileSync(file, "utf8"), [`--exercise=${exercise}`], exercise);
+    const answer = [file, readFileSync(file, "utf8"), [`--exercise=${exercise}`], exercise];
+    const trials = await compare(...answer);
+    for (let trial = 1; trial <= trials; trial += 1) await compare(...answer, trial);
   }
   await page.close();
 });
@@ -108,6 +111,15 @@ test("an exercise in a link is graded in the browser", async () => {
   await act(page, "Send");
   await act(page, "Cut all power");
   await page.getByText("✓ The exercise is solved.").waitFor();
+  await close(page);
+});
+
+test("a written rule is judged in the browser, with its progress shown", async () => {
+  const page = await open(`${PAGE}#exercise=vote-rule`);
+  const progress = page.getByRole("progressbar").waitFor();
+  const verdict = await checkRule(page, "their_index >= my_index");
+  await progress;
+  assert.match(verdict, /^✗ Broken\. “cheese” was acknowledged, but is lost/);
   await close(page);
 });
 

@@ -18,6 +18,14 @@ async function choose(page, setting, label) {
   await idle(page);
 }
 
+// Checks a rule in the editor, and returns the verdict on it.
+async function checkRule(page, rule) {
+  await page.locator("#rule").fill(rule);
+  await page.getByRole("button", { name: "Check" }).click();
+  await idle(page);
+  return page.locator("#rule-verdict").textContent();
+}
+
 const verdict = (page) => page.locator("#verdict strong").textContent();
 
 const steps = (page) =>
@@ -64,4 +72,14 @@ function shownTexts() {
   });
 }
 
-module.exports = { act, choose, idle, illegibleTexts, shownTexts, steps, story, verdict };
+module.exports = {
+  act,
+  checkRule,
+  choose,
+  idle,
+  illegibleTexts,
+  shownTexts,
+  steps,
+  story,
+  verdict,
+};

@@ -1,5 +1,5 @@
 //! Changes that only the simulator's build can make to a node: injected bugs, which prove that the simulator and its
-//! judge would find them, smaller limits, and election timers that stand still.
+//! judge would find them, smaller limits, election timers that stand still, and a student's rule for votes.
 //!
 //! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `inject`, which
 //! only the simulator's build has, [`is_injected`] is the constant `false` and the compiler removes all bugs. A process
@@ -7,9 +7,11 @@
 
 mod election_timers;
 mod limits;
+mod vote_rule;
 
 pub use election_timers::*;
 pub use limits::*;
+pub use vote_rule::*;
 
 macro_rules! bugs {
     ($($(#[doc = $what:literal])+ $name:ident = $text:literal,)+) => {

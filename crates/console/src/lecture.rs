@@ -15,9 +15,9 @@ const PLAYER: [&str; 18] = files! {
     "question.js" "contrast.js" "lesson.js" "course.js"
 };
 const LECTURE: [&str; 1] = files!("lecture.js");
-const SANDBOX: [&str; 6] = files! {
-    "sandbox/script.js" "sandbox/simulator.js" "sandbox/actions.js" "sandbox/targets.js" "sandbox/sandbox.js"
-    "sandbox/views.js"
+const SANDBOX: [&str; 7] = files! {
+    "sandbox/script.js" "sandbox/simulator.js" "sandbox/actions.js" "sandbox/targets.js" "sandbox/written_rule.js"
+    "sandbox/sandbox.js" "sandbox/views.js"
 };
 
 /// A module as a part of one script, in which all names are known.

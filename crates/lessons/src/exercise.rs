@@ -1,15 +1,19 @@
-//! Exercises: which guarantee an answer must break without a rule, and with which steps.
+//! Exercises and their grading. An answer either breaks a guarantee without a rule, or has a rule that its student has
+//! written.
 
 use serde::{Deserialize, Serialize};
 
 use crate::course::{files, find};
 use crate::file::{self, from_toml};
-use crate::{BrokenGuarantee, Elections, FileError, GUARANTEES, Lesson, Rule, Step, Verb};
+use crate::{
+    BrokenGuarantee, Decision, Elections, FileError, GUARANTEES, Lesson, Rule, RuleVerdict, Step,
+    Story, Verb,
+};
 
 /// The name and the file of each bundled exercise, from easy to hard.
 pub const EXERCISES: &[(&str, &str)] = files! { "exercises", ".toml":
     "lost-in-memory" "early-answer" "stale-log" "two-leaders" "endless-election" "empty-queue" "left-behind"
-    "needless-election" "forgetful-voter"
+    "needless-election" "forgetful-voter" "vote-rule" "commit-rule"
 };
 
 /// An exercise, with the keys of its file.
@@ -27,7 +31,10 @@ pub struct Exercise {
     #[serde(default)]
     pub hint: String,
     /// The rule that is switched off, whatever the answer says.
-    pub without: Rule,
+    pub without: Option<Rule>,
+    /// The rule that the answer must write. An exercise has either this or `without`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub write: Option<Decision>,
     /// The kind of elections, whatever the answer says.
     #[serde(default)]
     pub elections: Elections,
@@ -38,10 +45,10 @@ pub struct Exercise {
     pub step: Vec<toml::Spanned<toml::Table>>,
     #[serde(skip)]
     given: Vec<Step>,
-    /// The guarantee that must break.
-    pub breaks: String,
-    /// The actions that an answer may use after the given steps.
-    pub allowed: Vec<Verb>,
+    /// With `without`: the guarantee that must break.
+    pub breaks: Option<String>,
+    /// With `without`: the actions that an answer may use after the given steps.
+    pub allowed: Option<Vec<Verb>>,
 }
 
 /// Whether an answer is right.
@@ -53,12 +60,30 @@ pub struct Grade {
     pub reason: String,
 }
 
+fn wrong(reason: String) -> Grade {
+    Grade {
+        is_right: false,
+        reason,
+    }
+}
+
 impl Exercise {
     /// Parses the file of an exercise.
     pub fn parse(name: &str, text: &str) -> Result<Exercise, FileError> {
         let exercise: Exercise = from_toml(text)?;
-        if !GUARANTEES.contains(&exercise.breaks.as_str()) {
-            return Err(FileError::NoSuchGuarantee(exercise.breaks));
+        let is_free = exercise.step.is_empty() && exercise.voters.is_none();
+        match (
+            exercise.write,
+            exercise.without,
+            &exercise.breaks,
+            &exercise.allowed,
+        ) {
+            (Some(_), None, None, None) if is_free => {}
+            (None, Some(_), Some(breaks), Some(_)) if GUARANTEES.contains(&breaks.as_str()) => {}
+            (None, Some(_), Some(breaks), Some(_)) => {
+                return Err(FileError::NoSuchGuarantee(breaks.clone()));
+            }
+            _ => return Err(FileError::KindOfExercise),
         }
         let voters = file::voters(exercise.voters)?;
         let (given, _) = file::steps(text, exercise.step.clone(), voters)?;
@@ -73,9 +98,16 @@ impl Exercise {
         })
     }
 
-    /// Gives an answer the rules under which it is graded.
+    /// Gives an answer the rules under which it is graded. It keeps a written rule only if the exercise asks for that.
     pub fn apply_to(&self, answer: &mut Lesson) {
-        (answer.without, answer.elections) = (Some(self.without), self.elections);
+        answer.without = self.without;
+        answer.elections = match self.write {
+            Some(_) => Elections::Paper,
+            None => self.elections,
+        };
+        answer
+            .written_rule
+            .take_if(|rule| Some(rule.decision) != self.write);
     }
 
     /// The bundled exercise with this name.
@@ -84,12 +116,19 @@ impl Exercise {
         Exercise::parse(name, find(EXERCISES, name)?).ok()
     }
 
-    /// Grades an answer, which has broken these guarantees without the rule.
-    pub fn grade(&self, answer: &Lesson, broken: &[BrokenGuarantee]) -> Grade {
-        let wrong = |reason| Grade {
-            is_right: false,
-            reason,
-        };
+    /// Grades an answer by its run under [the rules of this exercise](Self::apply_to).
+    pub fn grade<R>(&self, answer: &Lesson, story: &Story<R>) -> Grade {
+        match (self.write, &story.rule) {
+            (None, _) => self.grade_steps(answer, &story.broken),
+            (Some(decision), None) => wrong(format!("The answer has no `{}`.", decision.key())),
+            (Some(_), Some(verdict)) => Grade {
+                is_right: matches!(verdict, RuleVerdict::Agrees { .. }),
+                reason: verdict.words(),
+            },
+        }
+    }
+
+    fn grade_steps(&self, answer: &Lesson, broken: &[BrokenGuarantee]) -> Grade {
         if answer.contrast.is_some() || answer.steps.iter().any(|step| !step.title.is_empty()) {
             return wrong("This is a lesson. An answer is a script without titles.".to_owned());
         }
@@ -120,15 +159,16 @@ impl Exercise {
             ));
         }
         let mut steps = answer.steps.iter().zip(1..).skip(self.given.len());
-        if let Some((step, number)) = steps.find(|(step, _)| !self.allowed.contains(&step.verb)) {
+        let allowed = self.allowed.as_deref().unwrap_or_default();
+        if let Some((step, number)) = steps.find(|(step, _)| !allowed.contains(&step.verb)) {
             return wrong(format!(
                 "Step {number} is `{}`, which this exercise does not allow.",
                 step.verb
             ));
         }
-        let wanted = &self.breaks;
+        let wanted = self.breaks.as_deref().unwrap_or_default();
         match (
-            broken.iter().find(|it| it.guarantee == *wanted),
+            broken.iter().find(|it| it.guarantee == wanted),
             broken.first(),
         ) {
             (Some(found), _) => Grade {
@@ -153,7 +193,7 @@ mod tests {
         let parsed = EXERCISES
             .iter()
             .map(|(name, text)| Exercise::parse(name, text).expect(name));
-        let rules: Vec<Rule> = parsed.map(|exercise| exercise.without).collect();
+        let rules: Vec<Rule> = parsed.filter_map(|exercise| exercise.without).collect();
         assert!(
             Rule::ALL.iter().all(|rule| rules.contains(rule)),
             "{rules:?}"
@@ -199,7 +239,7 @@ mod tests {
             let mut answer = crate::parse("", &answer).unwrap();
             exercise.apply_to(&mut answer);
             assert_eq!(answer.elections == Elections::Paper, !keys.is_empty());
-            let grade = exercise.grade(&answer, &[]);
+            let grade = exercise.grade_steps(&answer, &[]);
             assert!(grade.reason.starts_with(reason), "{grade:?}");
         }
     }
@@ -211,12 +251,42 @@ mod tests {
                 format!("without = 'compare-logs'\nbreaks = '{breaks}'\nallowed = ['{allowed}']");
             Exercise::parse("mine", &text).map_err(|error| error.to_string())
         };
-        assert_eq!(parse("no loss", "crash").unwrap().allowed, [Verb::Kill]);
+        assert_eq!(
+            parse("no loss", "crash").unwrap().allowed,
+            Some(vec![Verb::Kill])
+        );
         assert!(
             parse("no los", "crash")
                 .unwrap_err()
                 .contains("election safety")
         );
         assert!(parse("no loss", "explode").unwrap_err().contains("line 3"));
+    }
+
+    #[test]
+    fn exercise_is_of_exactly_one_kind() {
+        assert!(Exercise::parse("", "write = 'vote'").is_ok());
+        for text in [
+            "",
+            "without = 'compare-logs'\nbreaks = 'no loss'",
+            "write = 'vote'\nwithout = 'compare-logs'",
+            "write = 'vote'\nvoters = 5",
+        ] {
+            let error = Exercise::parse("", text).unwrap_err();
+            assert_eq!(error, FileError::KindOfExercise, "{text}");
+        }
+    }
+
+    #[test]
+    fn answer_keeps_its_written_rule_only_in_the_exercise_that_asks_for_it() {
+        for (name, is_kept) in [
+            ("vote-rule", true),
+            ("commit-rule", false),
+            ("lost-in-memory", false),
+        ] {
+            let mut answer = crate::parse("", "vote_rule = 'true'").unwrap();
+            Exercise::named(name).unwrap().apply_to(&mut answer);
+            assert_eq!(answer.written_rule.is_some(), is_kept, "{name}");
+        }
     }
 }

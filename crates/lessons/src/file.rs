@@ -7,7 +7,8 @@ use serde::de::DeserializeOwned;
 
 use crate::step_file::ParsedStep;
 use crate::{
-    Action, Column, Contrast, Elections, GUARANTEES, Lesson, Picture, Question, Rule, Step,
+    Action, Column, Contrast, Decision, Elections, GUARANTEES, Lesson, MAX_RULE_CHARS, Picture,
+    Question, Rule, Step, WrittenRule,
 };
 
 /// The largest file.
@@ -63,6 +64,19 @@ pub enum FileError {
         "a lesson with [contrast] runs with all rules first: remove the key `without` at the top"
     )]
     TwoRules,
+    /// A verdict could not say which change has done the harm.
+    #[error(
+        "a script changes only one rule: keep one of `vote_rule`, `commit_rule`, `without` and [contrast]"
+    )]
+    TwoChangedRules,
+    /// A written rule has this many characters.
+    #[error("the rule has {0} characters, and at most {MAX_RULE_CHARS} are possible")]
+    RuleTooLong(usize),
+    /// An exercise has the keys of neither kind, or of both.
+    #[error(
+        "an exercise has either `without`, `breaks` and `allowed`, or `write` and none of these, and no steps or `voters`"
+    )]
+    KindOfExercise,
 }
 
 #[derive(Deserialize)]
@@ -87,6 +101,8 @@ struct WrittenLesson {
     #[serde(default)]
     elections: Elections,
     without: Option<Rule>,
+    vote_rule: Option<String>,
+    commit_rule: Option<String>,
     contrast: Option<Contrast>,
     #[serde(default)]
     step: Vec<toml::Spanned<toml::Table>>,
@@ -117,6 +133,15 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
     if written.without.is_some() && written.contrast.is_some() {
         return Err(FileError::TwoRules);
     }
+    let rule = match (written.vote_rule, written.commit_rule) {
+        (None, None) => None,
+        (Some(text), None) => Some(WrittenRule::new(Decision::Vote, text)?),
+        (None, Some(text)) => Some(WrittenRule::new(Decision::Commit, text)?),
+        (Some(_), Some(_)) => return Err(FileError::TwoChangedRules),
+    };
+    if rule.is_some() && (written.without.is_some() || written.contrast.is_some()) {
+        return Err(FileError::TwoChangedRules);
+    }
     let voters = match written.voters {
         Some(1) => 1,
         other => voters(other)?,
@@ -144,16 +169,20 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
         source: written.source,
         is_simulated: written.without.is_some()
             || voters == 1
-            || written.elections == Elections::Paper
+            || rule.is_some()
             || written.entries_per_message.is_some()
             || steps
                 .iter()
                 .any(|step| step.via.is_some() || step.act.needs_simulator()),
         picture: written.picture,
-        shows: written.shows.unwrap_or_else(|| Column::ALL.into()),
+        shows: written.shows.unwrap_or_else(|| Column::DEFAULT.into()),
         seed: written.seed.unwrap_or(1),
-        elections: written.elections,
+        elections: match rule {
+            Some(_) => Elections::Paper,
+            None => written.elections,
+        },
         without: written.without,
+        written_rule: rule,
         contrast: written.contrast,
         queues,
         questions,
@@ -264,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn file_that_names_no_columns_shows_all() {
+    fn file_that_names_no_columns_shows_the_state_of_figure_2() {
         let shows = |text| serde_json::json!(parse("script", text).unwrap().shows).to_string();
         assert_eq!(shows(""), r#"["term","vote","commit","match"]"#);
         assert_eq!(shows("shows = []"), "[]");
@@ -328,6 +357,18 @@ mod tests {
             (
                 after_wait("do = \"crash\"\ntarget = \"n2\"\ncut = \"drop\""),
                 "`cut` has no meaning",
+            ),
+            (
+                "vote_rule = 'true'\ncommit_rule = 'true'".to_owned(),
+                "changes only one rule",
+            ),
+            (
+                "vote_rule = 'true'\nwithout = 'pre-vote'".to_owned(),
+                "changes only one rule",
+            ),
+            (
+                format!("commit_rule = '{}'", "(".repeat(MAX_RULE_CHARS + 1)),
+                "501 characters, and at most 500",
             ),
             (wait.repeat(MAX_STEPS + 1), "it has 101 steps"),
             (

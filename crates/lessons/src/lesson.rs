@@ -6,7 +6,7 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use zonemq_scenario::{Cut, Kind, Links, Target};
 
-use crate::{Elections, Rule, Verb};
+use crate::{Elections, Rule, Verb, WrittenRule};
 
 /// A lesson, or a script of the sandbox, which is a lesson without texts.
 #[derive(Clone, Debug, Serialize)]
@@ -41,11 +41,14 @@ pub struct Lesson {
     /// The seed of the simulation.
     #[serde(skip)]
     pub seed: u64,
-    /// With those of the paper, the rule `pre-vote` is off in any case.
+    /// The elections in the simulator. With those of the paper, the rule `pre-vote` is off in any case.
     pub elections: Elections,
     /// The rule that is switched off.
     #[serde(skip)]
     pub without: Option<Rule>,
+    /// The rule that a student has written. With one, no rule is switched off, and the elections are those of the paper.
+    #[serde(skip)]
+    pub written_rule: Option<WrittenRule>,
     /// The end of the lesson, which repeats its steps without a rule.
     pub contrast: Option<Contrast>,
     /// The queues that exist when the lesson begins.
@@ -78,11 +81,13 @@ pub enum Column {
     Commit,
     /// The last entry up to which the leader knows this log to equal its own.
     Match,
+    /// The messages that its state machine has applied to the queue.
+    Queue,
 }
 
 impl Column {
-    /// All columns.
-    pub const ALL: [Column; 4] = [Column::Term, Column::Vote, Column::Commit, Column::Match];
+    /// The columns of a file that names none.
+    pub const DEFAULT: [Column; 4] = [Column::Term, Column::Vote, Column::Commit, Column::Match];
 }
 
 /// The steps of a lesson with and without a rule, side by side.

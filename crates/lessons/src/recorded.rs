@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Asked, Change, Sent};
+use crate::{Asked, Change, RuleVerdict, Sent};
 
 /// A run of a lesson or script. `R` is the recording of the nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -11,6 +11,9 @@ pub struct Story<R> {
     pub steps: Vec<RecordedStep<R>>,
     /// The verdict, after all faults were healed and all queues were drained. The most important one comes first.
     pub broken: Vec<BrokenGuarantee>,
+    /// The verdict on the script's written rule, once there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule: Option<RuleVerdict>,
 }
 
 impl<R> Story<R> {
@@ -70,6 +73,9 @@ pub struct RecordedStep<R> {
     /// The beginnings of the logs that snapshots have replaced, ordered by time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub snapshots: Vec<SnapshotMark>,
+    /// The queue of each node at the start, and its changes, ordered by time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queues: Vec<QueueMark>,
     /// What the nodes did.
     pub recording: R,
 }
@@ -93,6 +99,25 @@ pub struct SnapshotMark {
     /// The index of the node in the recording.
     pub node: usize,
     pub index: u64,
+}
+
+/// From this time on, the state machine of a node has these messages, the oldest first. A node that is down has none.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct QueueMark {
+    pub at: u64,
+    /// The index of the node in the recording.
+    pub node: usize,
+    pub messages: Vec<QueuedMessage>,
+}
+
+/// A message in the queue of one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueuedMessage {
+    /// The index of the log entry that has sent it.
+    pub index: u64,
+    /// Whether it has been received, and its visibility timeout had not ended at the last applied entry.
+    pub is_hidden: bool,
 }
 
 /// Times in a recording are microseconds.

@@ -180,6 +180,8 @@ pub enum Objection {
     IsCandidate,
     /// Its log does not have the entry before the new ones.
     LacksPrevious,
+    /// A rule that a student has written says that the candidate's log is not up to date. Only simulated nodes have one.
+    ByRule,
 }
 
 impl fmt::Display for RpcSummary {

@@ -48,7 +48,7 @@ impl LessonRunner {
         self.begin_with(self.beginning.queues.clone())
     }
 
-    fn applied_by_leader(&self) -> u64 {
+    pub(super) fn applied_by_leader(&self) -> u64 {
         let leader = self.cluster.leader();
         let status = leader.and_then(|host| self.cluster.status(host));
         status.map_or(0, |status| status.applied_index)

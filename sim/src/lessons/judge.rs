@@ -156,11 +156,17 @@ impl LessonRunner {
     }
 
     /// Heals all faults, drains the queues, and returns the guarantees that were broken since the start.
-    pub(super) fn judge(mut self) -> anyhow::Result<Vec<BrokenGuarantee>> {
+    pub(super) fn judge(&mut self) -> anyhow::Result<Vec<BrokenGuarantee>> {
+        self.has_ended = true;
         // A node that returns could end an election that would never end by itself.
         self.until(PROGRESS_WITHIN + Duration::from_secs(1), |runner| {
             !runner.lacks_leader()
         })?;
+        // A written rule that elects nobody would keep the rest of the judging waiting for a leader.
+        if self.trial.is_some() && self.lacks_leader() {
+            self.note_violations(None);
+            return Ok(self.ranked_violations());
+        }
         self.heal();
         self.begin_anew()?;
         self.until(self.expected_within(), LessonRunner::is_quiet)?;
@@ -198,11 +204,15 @@ impl LessonRunner {
             self.check_catching_up()?;
         }
         self.note_violations(None);
+        Ok(self.ranked_violations())
+    }
+
+    fn ranked_violations(&mut self) -> Vec<BrokenGuarantee> {
         let rank =
             |broken: &BrokenGuarantee| GUARANTEES.iter().position(|it| *it == broken.guarantee);
         self.broken
             .sort_by_key(|broken| rank(broken).unwrap_or(usize::MAX));
-        Ok(self.broken)
+        std::mem::take(&mut self.broken)
     }
 
     /// Every member gets all entries that are committed now.

@@ -13,9 +13,11 @@ mod faults;
 mod judge;
 mod nodes;
 mod play;
+mod queues;
 mod runner;
+mod written_rule;
 
-use crate::parallel;
+use std::ffi::OsStr;
 use std::process::{Command, ExitCode};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -24,7 +26,9 @@ use zonemq_lessons::{Course, Lesson, Rule, Story, named};
 use zonemq_recording::Recording;
 
 pub(crate) use self::play::play;
+pub(crate) use self::written_rule::BadRule;
 use crate::args::LectureArgs;
+use crate::parallel;
 
 /// A script cannot be run, for a reason that its author can correct.
 #[derive(Debug, thiserror::Error)]
@@ -107,17 +111,26 @@ fn guarantee_of(rule: Rule) -> &'static str {
 
 /// Runs a lesson in its own process, because a process can run only one simulation.
 fn played(lesson: &Lesson, without: Option<Rule>) -> anyhow::Result<Story<Recording>> {
-    let program = std::env::current_exe().context("this program's own file is not known")?;
     let option = without.map_or("--check-recording".to_owned(), |rule| {
         format!("--without={}", rule.name())
     });
+    play_in_new_process(lesson.name.as_ref(), &option)
+}
+
+/// Runs `play` on a file or a bundled lesson, with one option.
+fn play_in_new_process(script: &OsStr, option: &str) -> anyhow::Result<Story<Recording>> {
+    let program = std::env::current_exe().context("this program's own file is not known")?;
     let output = Command::new(program)
-        .args(["play", &lesson.name, "--json", &option])
+        .arg("play")
+        .arg(script)
+        .args(["--json", option])
         .output()?;
     let story = serde_json::from_slice(&output.stdout);
     story.with_context(|| {
-        String::from_utf8_lossy(&output.stderr)
-            .trim_end()
-            .to_owned()
+        BadScript(
+            String::from_utf8_lossy(&output.stderr)
+                .trim_end()
+                .to_owned(),
+        )
     })
 }

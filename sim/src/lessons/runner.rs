@@ -22,6 +22,8 @@ use super::controls::{MOMENT, Timers};
 use super::destruction::Beginning;
 use super::disks::Disks;
 use super::faults::{Faults, HostFault};
+use super::queues::Queues;
+use super::written_rule::Trial;
 use super::{BadScript, nodes};
 use crate::cluster::builds::Builds;
 use crate::cluster::software::{Cause, Layout};
@@ -73,6 +75,11 @@ pub(super) struct LessonRunner {
     removed: Vec<(HostIndex, Duration)>,
     pub(super) logs: nodes::Logs,
     pub(super) disks: Disks,
+    queues: Queues,
+    /// The script's written rule.
+    pub(super) trial: Option<Trial>,
+    /// Whether all steps are over, and the judge looks ahead.
+    pub(super) has_ended: bool,
     /// The end of the last step's recording.
     shown_until: Duration,
     pub(super) invariants: Invariants,
@@ -104,6 +111,10 @@ impl Scripted for LessonRunner {
         self.invariants.check(&self.cluster, &self.truncated);
         self.faults.watch_votes(&mut self.cluster);
         self.disks.look(&self.cluster, &self.faults);
+        self.queues.look(&self.cluster);
+        if let Some(trial) = &mut self.trial {
+            trial.look(&self.cluster, self.has_ended)?;
+        }
         if self
             .now()
             .as_millis()
@@ -181,6 +192,9 @@ impl LessonRunner {
             removed: Vec::new(),
             logs: nodes::Logs::default(),
             disks: Disks::default(),
+            queues: Queues::default(),
+            trial: None,
+            has_ended: false,
             shown_until: Duration::ZERO,
             invariants: Invariants::default(),
             had_leader: Duration::ZERO,
@@ -270,6 +284,7 @@ impl LessonRunner {
             changes: requests.changes,
             held,
             snapshots,
+            queues: self.queues.marks(&recording, start),
             recording,
         })
     }
@@ -349,7 +364,7 @@ impl LessonRunner {
     }
 
     pub(super) fn expected_within(&self) -> Duration {
-        if self.without.is_none() {
+        if self.without.is_none() && self.trial.is_none() {
             EXPECTED_WITHIN
         } else {
             SHORT_WAIT

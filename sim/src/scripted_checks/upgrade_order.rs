@@ -54,7 +54,7 @@ fn publish_through_switch(operator: &mut Operator, random: &SimRandom) -> anyhow
     operator.spread(&queue)?;
     let publish = operator.subscribe(&topic, &queue)?
         + "&MessageGroupId="
-        + &operator.message_group_of(owner)?;
+        + operator.message_group_of(owner)?.as_str();
     for host in operator.cluster.indexes() {
         operator.restart(&[host], Duration::from_millis(100))?;
         operator.pass(Duration::from_millis(700))?;

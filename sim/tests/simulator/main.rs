@@ -8,6 +8,7 @@ mod jobs;
 mod long_runs;
 mod rollbacks;
 mod scripts;
+mod written_rules;
 
 use std::process::{Command, Output};
 use std::sync::Mutex;

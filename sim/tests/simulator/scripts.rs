@@ -12,7 +12,7 @@ use crate::files::simulate_file;
 use crate::simulate;
 
 /// The file of steps like `send n1, isolate n2 cut=drop`. A send has the body `apple`.
-fn script(steps: &str) -> String {
+pub(crate) fn script(steps: &str) -> String {
     let mut text = String::new();
     for step in steps.split(", ") {
         let mut words = step.split(' ');
@@ -135,6 +135,86 @@ fn candidates_of_the_paper_begin_a_term_and_vote_for_themselves() {
         })
         .collect();
     assert_eq!(votes, ["2 for 2", "3 for 3"]);
+}
+
+/// The roles and terms that the recordings of these steps show for a node, in order.
+fn roles(steps: &[Value], node: usize) -> Vec<String> {
+    let changes = steps
+        .iter()
+        .flat_map(|step| step["recording"]["roles"].as_array().unwrap());
+    let mut roles: Vec<String> = changes
+        .filter(|it| it["node"] == node)
+        .map(|it| format!("{} {}", it["role"].as_str().unwrap(), it["term"]))
+        .collect();
+    roles.dedup();
+    roles
+}
+
+#[test]
+fn minority_of_the_paper_keeps_its_leader_until_the_healing_deposes_only_that_one() {
+    let steps = script("isolate n1,n2-n3,n4,n5 cut=drop, send n1, wait, wait, wait, heal");
+    let steps = steps_of(0, &format!("voters = 5\nelections = 'paper'\n{steps}"));
+    let (apart, healing) = steps.split_at(5);
+    assert_eq!(roles(apart, 0), ["leader 1"]);
+    assert_eq!(roles(apart, 1), ["follower 1"]);
+    assert_eq!(roles(healing, 0), ["leader 1", "follower 2"]);
+    assert_eq!(roles(healing, 2), ["leader 2"]);
+}
+
+#[test]
+fn leader_of_the_paper_keeps_its_term_although_its_entries_stall() {
+    let steps = script("hold n1->n2,n3 only=entries, send") + "[[step]]\ndo = 'wait'\nseconds = 10";
+    let steps = steps_of(0, &format!("elections = 'paper'\n{steps}"));
+    assert_eq!(roles(&steps, 0), ["leader 1"]);
+}
+
+#[test]
+fn followers_of_the_paper_notice_a_crash_no_sooner_than_a_cut() {
+    let elected_at = |fault: &str| {
+        let steps = steps_of(0, &format!("elections = 'paper'\n{}", script(fault)));
+        let roles = steps[0]["recording"]["roles"].as_array().unwrap();
+        roles.iter().find(|it| it["term"] == 2).unwrap()["at"].clone()
+    };
+    assert_eq!(elected_at("kill n1"), elected_at("isolate n1 cut=drop"));
+}
+
+#[test]
+fn restarted_node_shows_no_commit_index_no_queue_and_no_entry_that_it_has_deleted() {
+    let steps = steps_of(
+        0,
+        &script(
+            "send, isolate n1 cut=drop, send n1, kill n1, restart n1, hold n2,n3->n1 only=entries, reconnect n1, \
+             heal",
+        ),
+    );
+    let of_n1 = |list: &Value| {
+        let all = list.as_array().unwrap().iter();
+        all.filter(|it| it["node"] == 0)
+            .cloned()
+            .collect::<Vec<_>>()
+    };
+    let queued = |step: &Value| {
+        let marks = of_n1(&step["queues"]);
+        marks.last().unwrap()["messages"].as_array().unwrap().len()
+    };
+    let restarted = of_n1(&steps[4]["recording"]["progress"]).pop().unwrap();
+    assert_eq!(restarted["committed"], 0);
+    assert_eq!([0, 4, 7].map(|step| queued(&steps[step])), [1, 0, 1]);
+    let mut positions = steps[6..]
+        .iter()
+        .flat_map(|step| of_n1(&step["recording"]["progress"]));
+    assert!(positions.any(|it| it["last"].as_u64() < restarted["last"].as_u64()));
+}
+
+#[test]
+fn leader_whose_log_is_long_enough_but_of_an_older_term_breaks_leader_completeness() {
+    let steps = script(
+        "stop-timers, hold n1->n2,n3 only=entries, send, kill n1, release n1->n2,n3, time-out n2, kill n2, \
+         restart n1, time-out n1",
+    );
+    let file = format!("elections = 'paper'\nwithout = 'compare-logs'\n{steps}");
+    let text = simulate_file(1, "play", &file, &[]);
+    assert!(text.contains("with one of term 1 in its place"), "{text}");
 }
 
 #[test]

@@ -9,6 +9,15 @@ import { actionsOfCluster, actionsOfHeld, isBasic } from "./actions.js";
 import { fileInLink, fileOf, linkOf, nextBody, stepInWords } from "./script.js";
 import { cancel, simulate } from "./simulator.js";
 import { Targets } from "./targets.js";
+import {
+  DECISIONS,
+  decisionOf,
+  drawRuleEditor,
+  NO_WRITTEN_RULE,
+  showRuleProgress,
+  showRuleVerdict,
+  tryRule,
+} from "./written_rule.js";
 
 export const [page, recordings] = JSON.parse(byId("data").textContent);
 const player = new Player(byId("played"));
@@ -20,7 +29,14 @@ player.speed.value = "2";
 player.tells(false);
 
 // The script, of which the first `done` steps have been run. The others remain until the user continues differently.
-let state = { script: { step: [] }, done: 0, exercise: undefined };
+// `decision` is the one whose rule the user writes, and `judged` the run with the verdict on the script's written rule.
+let state = {
+  script: { step: [] },
+  done: 0,
+  exercise: undefined,
+  decision: undefined,
+  judged: undefined,
+};
 // The address of that state; null until there is a picture.
 let address = null;
 let isVerdictCleared = false;
@@ -28,51 +44,86 @@ let isVerdictCleared = false;
 let queued = Promise.resolve();
 let pending = 0;
 
-// What the page begins with, unless it was given a script.
-const FIRST_SCRIPT = fileOf({ step: [{ do: "send", body: "apple" }] });
+// The steps that the page begins with, unless it was given a script.
+const FIRST_STEPS = [{ do: "send", body: "apple" }];
+// New scripts say this. A script without the key has zonemq's elections, on which the solutions of exercises rely.
+const NEW_SCRIPT = { elections: "paper" };
+const FIGURE_2 = ["term", "vote", "commit", "match"];
 
 const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
 
 /** The keys of a script that an exercise decides.
- * @param {{ without: string, elections: string, voters: number | null }} [exercise] */
+ * @param {{ without: string | null, write?: string, elections: string, voters: number | null }} [exercise] */
 function keysOf(exercise) {
   if (exercise === undefined) return {};
-  const { without, elections, voters } = exercise;
+  const { without, write, elections, voters } = exercise;
+  const others = Object.entries(DECISIONS).filter(([decision]) => decision !== write);
   return {
-    without,
-    elections: elections === "paper" ? elections : undefined,
+    without: without ?? undefined,
+    elections: elections === "paper" || write !== undefined ? "paper" : undefined,
     ...(voters && { voters }),
+    ...Object.fromEntries(others.map(([, { key }]) => [key, undefined])),
   };
 }
 
-// Runs the first steps of a script, and shows the last of them. If that fails, everything stays as it was.
-async function run(changes, result) {
+// A step that does nothing gives a picture of the start.
+const fileToRun = ({ script, done }) =>
+  fileOf({
+    ...script,
+    step: done === 0 ? [{ do: "wait", seconds: 0 }] : script.step.slice(0, done),
+  });
+
+// Runs the first steps of a script, and shows the last of them, perhaps stopped at a moment. If that fails, everything
+// stays as it was.
+async function run(changes, known, moment) {
   const next = { ...state, ...changes };
   next.script = { ...next.script, ...keysOf(next.exercise) };
-  const { script, done, exercise } = next;
-  // A step that does nothing gives a picture of the start.
-  const step = done === 0 ? [{ do: "wait", seconds: 0 }] : script.step.slice(0, done);
-  const { lesson, story, grade } =
-    result ?? (await simulate(fileOf({ ...script, step }), exercise));
+  const { done, exercise } = next;
+  const result = known ?? (await simulate(fileToRun(next), exercise));
+  const { lesson, story, grade } = result;
   state = next;
-  const { steps } = new RecordedLesson(
-    { ...lesson, picture: "cluster", shows: undefined },
-    story.steps,
-  );
-  const { recording } = steps.at(-1);
+  const isHarmful = story.rule?.verdict === "broken";
+  if (isHarmful) state.judged = result;
+  const shows = byId("show-queues").checked ? [...FIGURE_2, "queue"] : undefined;
+  const { steps } = new RecordedLesson({ ...lesson, picture: "cluster", shows }, story.steps);
+  const { recording } = steps[Math.max(0, done - 1)];
   if (done === 0) player.preview(recording, "end");
   else player.show(recording);
+  if (moment !== undefined) player.stopAt(moment.at, moment.words);
   targets.show(recording);
   showVerdict(byId("verdict"), story.broken, recording);
+  byId("verdict").hidden = isHarmful;
   isVerdictCleared = false;
   drawExercise(grade, story.broken);
-  byId("first-try").hidden = exercise !== undefined || fileOf({ step }) !== FIRST_SCRIPT;
+  byId("first-try").hidden =
+    (exercise ?? state.decision) !== undefined ||
+    fileOf({ step: untilNow().step }) !== fileOf({ step: FIRST_STEPS });
   drawSteps(steps);
   drawButtons(ofCluster, actionsOfCluster(recording));
   drawWaiting(recording);
   address = linkOf(fileOf(untilNow()), exercise);
   byId("to-sandbox").href = address;
   if (!byId("sandbox").hidden) history.replaceState(null, "", address);
+}
+
+// Makes a counterexample the script, and stops its picture at a moment.
+function showCounterexample(judged, moment, changes) {
+  const script = { ...judged.keys, title: undefined, elections: "paper" };
+  return run({ ...changes, script, done: moment.step }, judged, moment);
+}
+
+// Runs a script with a written rule, and then the prepared scripts. Shows the counterexample, if there is one.
+async function judgeRule(changes, known) {
+  const next = { ...state, ...changes };
+  const file = fileToRun(next);
+  state.judged = undefined;
+  showRuleProgress("Trying your rule …", 0);
+  const own = known ?? (await simulate(file, next.exercise));
+  const judged = await tryRule(file, next.exercise, own);
+  const { verdict, decision } = judged.story.rule;
+  if (verdict !== "broken") return run({ ...changes, judged }, own);
+  await showCounterexample(judged, decision, changes);
+  player.svg.scrollIntoView({ block: "nearest" });
 }
 
 function enqueue(action) {
@@ -88,6 +139,7 @@ function enqueue(action) {
     if (problem !== "") byId("problem").scrollIntoView({ block: "nearest" });
     say(byId("copied"), "");
     drawSettings();
+    drawRule();
     pending -= 1;
     document.body.setAttribute("aria-busy", String(pending > 0));
   });
@@ -106,11 +158,15 @@ const change = (keys) => enqueue(() => run({ script: { ...state.script, ...keys 
 
 async function openFile(file, exercise) {
   const result = file === "" ? undefined : await simulate(file, exercise);
-  const script = { step: [], ...result?.keys };
+  const script = { step: [], ...(result?.keys ?? NEW_SCRIPT), ...keysOf(exercise) };
   const isAsRun =
     script.step.length > 0 && (exercise?.voters ?? result.lesson.voters) === result.lesson.voters;
   if (script.step.length === 0) script.step = exercise?.step ?? [];
-  return run({ script, done: script.step.length, exercise }, isAsRun ? result : undefined);
+  const written = decisionOf(script);
+  const decision = exercise?.write ?? written;
+  const changes = { script, done: script.step.length, exercise, decision, judged: undefined };
+  byId("rule").value = written === undefined ? "" : script[DECISIONS[written].key];
+  return (written === undefined ? run : judgeRule)(changes, isAsRun ? result : undefined);
 }
 
 /** The exercise in the parameters of a link. The simulator reads the file of one that is not bundled.
@@ -129,14 +185,17 @@ async function exerciseIn(parameters) {
 async function openLink(link) {
   const parameters = new URLSearchParams(link.slice(1));
   const exercise = await exerciseIn(parameters);
-  const first = exercise === undefined ? page.script || FIRST_SCRIPT : "";
+  const first =
+    exercise === undefined ? page.script || fileOf({ ...NEW_SCRIPT, step: FIRST_STEPS }) : "";
   await openFile(parameters.has("script") ? fileInLink(parameters.get("script")) : first, exercise);
 }
 
 // The verdict on the previous script must not be taken for that on a link or file that could not be run.
 function clearVerdict() {
   say(byId("verdict"), "There is no verdict: the script could not be run.", "verdict");
+  byId("verdict").hidden = false;
   say(byId("grade"), "");
+  state.judged = undefined;
   isVerdictCleared = true;
 }
 
@@ -168,7 +227,7 @@ function drawButtons(parent, actions) {
   const { exercise } = state;
   const isAllowed = (step, keys) =>
     step !== false &&
-    (exercise?.allowed.includes(step.do) ?? true) &&
+    (exercise?.allowed?.includes(step.do) ?? true) &&
     !(keys?.voters && exercise?.voters);
   const basic = actions.filter(([label]) => isBasic(label));
   const rare = actions.filter(([label]) => !isBasic(label));
@@ -226,29 +285,55 @@ function drawExercise(grade, broken) {
   say(byId("hint"), exercise.hint);
   byId("hint").parentElement.hidden = exercise.hint === "";
   byId("own-terms").hidden = exercise.file === undefined;
+  const terms =
+    exercise.write === undefined
+      ? `break “${exercise.breaks}” without “${page.course.rules[exercise.without]}”`
+      : `write the ${exercise.write} rule`;
   say(
     byId("own-terms"),
-    `This exercise comes from the link: break “${exercise.breaks}” without “${page.course.rules[exercise.without]}”. To grade an answer, use your own copy of the exercise.`,
+    `This exercise comes from the link: ${terms}. To grade an answer, use your own copy of the exercise.`,
   );
+  if (exercise.write !== undefined) return;
   // The verdict above it says why an answer is right, and that all guarantees are kept.
   // At the start, the grade is that of a placeholder.
   const why =
     state.done === 0 || (broken.length === 0 && /^All/.test(grade.reason))
       ? ""
       : ` ${grade.reason}`;
-  if (grade.is_right) say(byId("grade"), "✓ The exercise is solved. Hand in the link.", "good");
+  drawGrade(grade.is_right, why);
+}
+
+function drawGrade(isRight, why = "") {
+  if (isRight) say(byId("grade"), "✓ The exercise is solved. Hand in the link.", "good");
   else say(byId("grade"), `The exercise is not solved yet.${why}`, "");
 }
 
+// The verdict and the grade of a written rule are shown only while the editor has that rule.
+function drawRule() {
+  const { script, exercise, decision } = state;
+  drawRuleEditor(decision);
+  // An editor has no carriage returns.
+  const text = script[DECISIONS[decision]?.key]?.replace(/\r\n?/g, "\n");
+  const judged = text === byId("rule").value ? state.judged : undefined;
+  showRuleVerdict(judged?.story.rule, (moment) =>
+    enqueue(() => showCounterexample(judged, moment)),
+  );
+  // Otherwise, the verdict on the script could be taken for one on the rule.
+  if (decision !== undefined && judged === undefined && !isVerdictCleared)
+    byId("verdict").hidden = true;
+  if (exercise?.write !== undefined) drawGrade(judged?.grade.is_right);
+}
+
 function drawSettings() {
-  const { script, exercise } = state;
+  const { script, exercise, decision } = state;
   const set = (id, value, isDecided) => {
     byId(id).value = value;
     byId(id).disabled = isDecided;
   };
-  set("without", script.without ?? "", exercise !== undefined);
+  set("without", script.without ?? "", (exercise ?? decision) !== undefined);
+  set("decision", decision ?? "", exercise !== undefined);
   set("voters", script.voters ?? 3, Boolean(exercise?.voters));
-  set("elections", script.elections ?? "zonemq", exercise !== undefined);
+  set("elections", script.elections ?? "zonemq", (exercise ?? decision) !== undefined);
   byId("one-entry").checked = script.entries_per_message === 1;
 }
 
@@ -286,13 +371,37 @@ byId("without").append(
   ...page.rules.map((value) => element("option", { value }, page.course.rules[value])),
 );
 byId("without").addEventListener("change", ({ target: { value } }) =>
-  change({ without: value || undefined }),
+  // The paper has no pre-vote that could be removed.
+  change({ without: value || undefined, ...(value === "pre-vote" && { elections: "zonemq" }) }),
 );
+byId("decision").addEventListener("change", ({ target: { value } }) =>
+  enqueue(() => {
+    const keys = value === "" ? {} : { without: undefined, contrast: undefined, ...NEW_SCRIPT };
+    const script = { ...state.script, ...NO_WRITTEN_RULE, ...keys };
+    byId("rule").value = "";
+    return run({ script, decision: value || undefined, judged: undefined });
+  }),
+);
+byId("check").addEventListener("click", () => {
+  const text = byId("rule").value;
+  enqueue(() =>
+    judgeRule({
+      script: { ...state.script, contrast: undefined, [DECISIONS[state.decision].key]: text },
+    }),
+  );
+});
+byId("rule").addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  byId("check").click();
+});
+byId("rule").addEventListener("input", () => pending === 0 && drawRule());
+byId("show-queues").addEventListener("change", () => change({}));
 byId("voters").addEventListener("change", ({ target: { value } }) =>
   change({ voters: Number(value) }),
 );
 byId("elections").addEventListener("change", ({ target: { value } }) =>
-  change({ elections: value === "paper" ? value : undefined }),
+  change({ elections: value }),
 );
 byId("one-entry").addEventListener("change", ({ target: { checked } }) =>
   change({ entries_per_message: checked ? 1 : undefined }),

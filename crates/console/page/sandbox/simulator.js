@@ -13,7 +13,7 @@ const LARGEST_FILE_BYTES = 256 << 10;
 let worker = null;
 let running = new AbortController();
 
-function inWorker(file, exercise, signal) {
+function inWorker(file, exercise, trial, signal) {
   if (worker === null) {
     worker = new Worker(
       URL.createObjectURL(new Blob([bundle.worker], { type: "text/javascript" })),
@@ -34,12 +34,12 @@ function inWorker(file, exercise, signal) {
       if (problem === undefined) resolve(output);
       else reject(new Error(problem));
     };
-    worker.postMessage({ file, exercise: exercise?.name, task: exercise?.file });
+    worker.postMessage({ file, exercise: exercise?.name, task: exercise?.file, trial });
   });
 }
 
-async function atServer(body, exercise, signal) {
-  const address = exercise === undefined ? "/play" : `/play?${parameterOf(exercise)}`;
+async function atServer(body, exercise, trial, signal) {
+  const address = `/play?trial=${trial}${exercise === undefined ? "" : `&${parameterOf(exercise)}`}`;
   const answer = await fetch(address, { method: "POST", body, signal }).catch(() => {
     signal.throwIfAborted();
     throw new Error(
@@ -50,8 +50,9 @@ async function atServer(body, exercise, signal) {
   return answer.text();
 }
 
-// Resolves with { keys, lesson, story, exercise, grade } for the text or the bytes of a file.
-export async function simulate(content, exercise) {
+// Resolves with { keys, lesson, story, exercise, grade, trials } for the text or the bytes of a file. A `trial` from 1 to
+// `trials` runs the file's written rule in a prepared script.
+export async function simulate(content, exercise, trial = 0) {
   const file = new Blob([content]);
   if (file.size > LARGEST_FILE_BYTES)
     throw new Error("The script cannot be run: it is longer than 256 KiB");
@@ -62,7 +63,7 @@ export async function simulate(content, exercise) {
   );
   try {
     return JSON.parse(
-      await (bundle === null ? atServer : inWorker)(file, exercise, running.signal),
+      await (bundle === null ? atServer : inWorker)(file, exercise, trial, running.signal),
     );
   } finally {
     clearTimeout(timer);

@@ -60,7 +60,7 @@ pub(super) async fn run(
     let (mut rows, progress) = (Vec::new(), ProgressBar::new(answers.len() as u64));
     for Answer { name, mut scripts } in answers {
         // The link that the teacher has handed out may stand beside the answer.
-        let is_blank = |it: &String| Script::read(it).is_ok_and(|it| it.lesson.steps.is_empty());
+        let is_blank = |it: &String| Script::read(it).is_ok_and(|it| it.is_blank());
         if scripts.len() > 1 && !scripts.iter().all(is_blank) {
             scripts.retain(|it| !is_blank(it));
         }

@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// Options of `zonemq play`.
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if a step did not have its expected result, 3 if nothing was judged. With --exercise: 0 if all answers are right, 1 if one is not"
+    after_help = "Exit codes: 0 if all guarantees were kept, 1 if one was broken, 2 if a step did not have its expected result, 3 if nothing was judged. With a rule that you have written: 0 if it agrees with the paper, 1 if it is broken, 2 if it differs and no script shows harm. With --exercise: 0 if all answers are right, 1 if one is not"
 )]
 pub(crate) struct PlayArgs {
     /// File with the steps, a link from the sandbox, or a bundled lesson. With --exercise, several are graded in a table
@@ -183,10 +183,16 @@ impl Script {
             .to_string_lossy();
         let lesson = zonemq_lessons::parse(&stem, &text)
             .map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
-        if lesson.steps.is_empty() {
+        let script = Script { text, lesson };
+        if script.is_blank() {
             print_error!("warning: {name} is empty: it has no steps, so nothing is tested");
         }
-        Ok(Script { text, lesson })
+        Ok(script)
+    }
+
+    /// Whether it has neither steps nor a written rule.
+    pub(super) fn is_blank(&self) -> bool {
+        self.lesson.steps.is_empty() && self.lesson.written_rule.is_none()
     }
 
     /// A script without steps.
@@ -201,18 +207,21 @@ impl Script {
     /// Runs the script, and returns its [`Story`](zonemq_lessons::Story) as JSON. `without` replaces its rule.
     pub(super) async fn record(&self, without: Option<Rule>) -> Result<String, Failure> {
         let without = without.map(|rule| format!("--without={}", rule.name()));
-        self.capture("--json", without).await
+        // A written rule is tried only in these steps.
+        let trial = (self.lesson.written_rule.as_ref()).map(|_| "--trial=0".to_owned());
+        self.capture("--json", without.into_iter().chain(trial))
+            .await
     }
 
-    /// Runs the script with an option of the simulator, and returns what that prints in this format.
+    /// Runs the script with options of the simulator, and returns what that prints in this format.
     pub(super) async fn capture(
         &self,
         format: &str,
-        option: Option<String>,
+        options: impl IntoIterator<Item = String>,
     ) -> Result<String, Failure> {
         let file = saved(&self.text)?;
         let mut command = simulator::command("play")?;
-        command.arg(file.path()).arg(format).args(option);
+        command.arg(file.path()).arg(format).args(options);
         let recorded = tokio::time::timeout(TIMEOUT, simulator::capture(command)).await;
         recorded.map_err(|_| {
             anyhow!(

@@ -92,7 +92,7 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
 }
 
 /// `POST /play`: runs the script in the body. Returns the keys of the file, the lesson, its recording, and its grade if
-/// the query has an exercise, in the same form as a link.
+/// the query has an exercise, in the same form as a link. With `trial=N`, a written rule is tried in only that script.
 async fn play(
     State(runs): State<Arc<Semaphore>>,
     RawQuery(query): RawQuery,
@@ -109,15 +109,22 @@ async fn play(
         .map_err(|_| bad(&FileError::TooLarge))?;
     let text = text_file::decode(&bytes).map_err(|error| bad(&error))?;
     let lesson = zonemq_lessons::parse("script", &text).map_err(|error| bad(&error))?;
-    let linked = exercise_in_link(&format!("#{}", query.unwrap_or_default()));
+    let query = query.unwrap_or_default();
+    let trial = query.split('&').find_map(|it| it.strip_prefix("trial="));
+    let trial = trial.map(str::parse::<usize>).transpose();
+    let trial = trial.map_err(|_| bad(&"`trial` is a number"))?;
+    let linked = exercise_in_link(&format!("#{query}"));
     let linked = linked.transpose().map_err(|error| bad(&error))?;
     let exercise = linked.as_ref().map(ExerciseOption::of_link).transpose();
     let exercise = exercise.map_err(|failure| bad(&failure))?;
-    let option = exercise.as_ref().map(|it| it.option.clone());
+    let graded = exercise.as_ref().map(|it| it.option.clone());
+    let options = graded
+        .into_iter()
+        .chain(trial.map(|it| format!("--trial={it}")));
     let script = Script { text, lesson };
     let _turn = runs.acquire().await;
     let answer = script
-        .capture("--for-page", option)
+        .capture("--for-page", options)
         .await
         .map_err(|failure| bad(&failure))?;
     Ok(([(header::CONTENT_TYPE, "application/json")], answer).into_response())

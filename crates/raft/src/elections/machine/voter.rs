@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_bug_injection::{Bug, LogEnd, VoteCase, is_injected, vote_rule};
 use zonemq_recording::Objection;
 
 use super::{Machine, Time, View};
@@ -85,11 +85,37 @@ fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objec
     }
 }
 
+/// Replaces Raft's comparison of the logs by the rule that a student has written, if the simulator has installed one.
+/// The rules about terms and single votes come first, and stay.
+fn with_written_rule(
+    by_rules: Option<Objection>,
+    view: &View,
+    request: &VoteRequest,
+) -> Option<Objection> {
+    let (Some(is_up_to_date), None | Some(Objection::NewerLog { .. })) = (vote_rule(), by_rules)
+    else {
+        return by_rules;
+    };
+    let end = |last: Option<LogId>| {
+        last.map_or_else(LogEnd::default, |last| LogEnd {
+            term: last.leader_id.term,
+            index: last.index,
+        })
+    };
+    let case = VoteCase {
+        voter: view.me,
+        voters_log: end(view.last_log),
+        candidate: request.vote.leader_id.voted_for,
+        candidates_log: end(request.last_log_id),
+    };
+    (!is_up_to_date(case)).then_some(Objection::ByRule)
+}
+
 impl Machine {
     /// Why this node would not vote for the candidate, if anything speaks against it.
     fn objection(&self, view: &View, request: &VoteRequest) -> Option<Objection> {
         let own = VoteResponse::new(view.vote, view.last_log, false);
-        let by_rules = objection_by_rules(&own, request);
+        let by_rules = with_written_rule(objection_by_rules(&own, request), view, request);
         // If the leader itself has asked the candidate to take over, its lease does not matter.
         if by_rules.is_some() || request.leadership_transfer || is_injected(Bug::NoPreVote) {
             return by_rules;
@@ -125,7 +151,8 @@ impl Machine {
             return Err(ballot);
         }
         self.defer(view.now + CANDIDATE_GRACE.get());
-        if is_injected(Bug::VoteIgnoresLog) {
+        // openraft compares the logs once more, and must not overrule the decision.
+        if is_injected(Bug::VoteIgnoresLog) || vote_rule().is_some() {
             request.last_log_id = request.last_log_id.max(view.last_log);
         }
         Ok(request)

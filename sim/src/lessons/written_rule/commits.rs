@@ -1,0 +1,180 @@
+//! A written rule for commits, which is judged beside the run.
+//!
+//! The nodes keep Raft's rule, which is inside openraft. That changes nothing for the verdict, because in figure 2 of
+//! the paper the commit index affects neither votes nor the copying of entries. Whenever a leader learns of another copy
+//! of an entry, the written rule is asked, and `true` marks that entry and all earlier ones as committed. The rule is
+//! unsafe if a leader of a later term lacks a marked entry. It is stuck if the script ends with an unmarked entry that
+//! the paper calls committed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use zonemq_raft::{Group, Role};
+
+use super::expression::{BadRule, Expression};
+use super::inputs::Inputs;
+use super::{Deviation, Harm};
+use crate::cluster::Cluster;
+
+/// An entry of any log. Entries with the same index and term are equal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EntryId {
+    pub(super) index: u64,
+    pub(super) term: u64,
+}
+
+/// One answer of the rule to a leader.
+#[derive(Clone, Copy, Debug)]
+struct Answer {
+    at: Duration,
+    leader: Leader,
+    about: EntryId,
+    inputs: Inputs,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Leader {
+    id: u64,
+    term: u64,
+}
+
+/// The answers of the rule during a run.
+pub(in crate::lessons) struct Commits {
+    rule: Expression,
+    /// The entries up to this index have set up the cluster, and are in no picture.
+    hidden: u64,
+    /// By the term of a leader and an index: the most copies for which the rule was asked.
+    asked: BTreeMap<(u64, u64), u64>,
+    /// The entries that the rule calls committed.
+    marked: BTreeMap<EntryId, Answer>,
+    /// The entries that only the paper calls committed.
+    unmarked: BTreeMap<EntryId, Answer>,
+    /// The marked entries that a later leader has lacked.
+    lost: BTreeMap<EntryId, Leader>,
+}
+
+impl Commits {
+    pub(super) fn new(rule: Expression, hidden: u64) -> Commits {
+        Commits {
+            rule,
+            hidden,
+            asked: BTreeMap::new(),
+            marked: BTreeMap::new(),
+            unmarked: BTreeMap::new(),
+            lost: BTreeMap::new(),
+        }
+    }
+
+    /// To be called after each step of the simulation. Once the script has ended, the rule is not asked any more, since
+    /// the healing of all faults would give a stuck rule the copies that it waits for.
+    pub(super) fn look(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
+        for group in cluster.indexes().filter_map(|host| cluster.group(host)) {
+            let status = group.status();
+            if status.role != Role::Leader {
+                continue;
+            }
+            let leader = Leader {
+                id: group.me(),
+                term: status.term,
+            };
+            if !has_ended {
+                self.ask(cluster, &group, leader)?;
+            }
+            let purged = group.purged_index();
+            for (entry, answer) in &self.marked {
+                let has_it =
+                    entry.index <= purged || group.term_at(entry.index) == Some(entry.term);
+                if answer.leader.term < leader.term && !has_it {
+                    self.lost.entry(*entry).or_insert(leader);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn ask(&mut self, cluster: &Cluster, group: &Group, leader: Leader) -> Result<(), BadRule> {
+        let voters = group.members().all_voters();
+        let mut matched = group.durable_indexes();
+        matched.retain(|(node, _)| *node != leader.id && voters.contains(node));
+        let first = self.hidden.max(group.purged_index()) + 1;
+        let log = (first..).map_while(|index| {
+            let term = group.term_at(index)?;
+            Some(EntryId { index, term })
+        });
+        let log: Vec<EntryId> = log.collect();
+        for (place, &about) in log.iter().enumerate() {
+            let followers = matched.iter().filter(|(_, last)| *last >= about.index);
+            let most = 1 + followers.count() as u64;
+            let asked = self.asked.entry((leader.term, about.index)).or_default();
+            // Replies that arrive in the same millisecond count one by one.
+            for copies in std::mem::replace(asked, most.max(*asked)) + 1..=most {
+                if self.marked.contains_key(&about) {
+                    break;
+                }
+                let inputs = Inputs::Commit {
+                    copies,
+                    nodes: voters.len() as u64,
+                    entry_term: about.term,
+                    current_term: leader.term,
+                };
+                let answer = Answer {
+                    at: cluster.now(),
+                    leader,
+                    about,
+                    inputs,
+                };
+                if self.rule.evaluate(inputs)? {
+                    for entry in &log[..=place] {
+                        self.marked.entry(*entry).or_insert(answer);
+                        self.unmarked.remove(entry);
+                    }
+                } else if inputs.by_paper() {
+                    self.unmarked.entry(about).or_insert(answer);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The harm, if the rule is unsafe or stuck. `bodies` has the messages of entries, which a counterexample prefers to
+    /// the empty entries of new leaders.
+    pub(super) fn harm(&self, bodies: &BTreeMap<EntryId, String>) -> Option<Harm> {
+        let name = |entry: &EntryId| match bodies.get(entry) {
+            Some(body) => format!("“{body}”"),
+            None => format!("entry {}", entry.index - self.hidden),
+        };
+        let harm = |guarantee: &str, answer: &Answer, words| Harm {
+            guarantee: guarantee.to_owned(),
+            cause: Deviation {
+                at: answer.at,
+                inputs: answer.inputs,
+                question: format!(
+                    "n{} counts the copies of {}.",
+                    answer.leader.id,
+                    name(&answer.about)
+                ),
+            },
+            words,
+        };
+        let lost = self.lost.iter().filter_map(|(entry, leader)| {
+            let answer = self.marked.get(entry).filter(|it| !it.inputs.by_paper())?;
+            Some((entry, leader, answer))
+        });
+        if let Some((entry, leader, answer)) = lost.min_by_key(|it| !bodies.contains_key(it.0)) {
+            let words = format!(
+                "Your rule has called {} committed, but n{} leads in term {} without it, so it is lost.",
+                name(entry),
+                leader.id,
+                leader.term
+            );
+            return Some(harm("no loss", answer, words));
+        }
+        let unmarked = self.unmarked.iter();
+        let (entry, answer) = unmarked.min_by_key(|it| !bodies.contains_key(it.0))?;
+        let words = format!(
+            "A quorum has {}, but your rule never calls it committed. Until another node gets it, no client would get an answer.",
+            name(entry)
+        );
+        Some(harm("liveness", answer, words))
+    }
+}

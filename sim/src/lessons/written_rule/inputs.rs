@@ -1,0 +1,115 @@
+//! The inputs of the two rules, the answers of the Raft paper, and the table on which a written rule is compared with
+//! them.
+
+use std::fmt;
+
+use zonemq_lessons::Decision;
+
+/// Longer than any factor with which a student would weigh the term against the index.
+const HUGE_INDEX: u64 = 1_000_000_000;
+const TERMS: [u64; 5] = [1, 2, 3, 4, 100];
+const MAX_NODES: u64 = 7;
+
+/// The values for which a rule is asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Inputs {
+    /// The term and the index of the last entry of the candidate's log, and of the voter's. An empty log has 0 and 0.
+    Vote {
+        theirs: (u64, u64),
+        mine: (u64, u64),
+    },
+    /// `copies` includes the leader's own.
+    Commit {
+        copies: u64,
+        nodes: u64,
+        entry_term: u64,
+        current_term: u64,
+    },
+}
+
+/// The variables of a rule.
+pub(super) const fn names(decision: Decision) -> [&'static str; 4] {
+    match decision {
+        Decision::Vote => ["their_term", "their_index", "my_term", "my_index"],
+        Decision::Commit => ["copies", "nodes", "entry_term", "current_term"],
+    }
+}
+
+impl Inputs {
+    /// Each variable with its value.
+    pub(super) fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
+        let (decision, values) = match self {
+            Inputs::Vote { theirs, mine } => (Decision::Vote, [theirs.0, theirs.1, mine.0, mine.1]),
+            Inputs::Commit {
+                copies,
+                nodes,
+                entry_term,
+                current_term,
+            } => (Decision::Commit, [copies, nodes, entry_term, current_term]),
+        };
+        names(decision).into_iter().zip(values)
+    }
+
+    /// The answer of the paper: section 5.4.1 for votes, and the last rule for leaders in figure 2 for commits.
+    pub(super) fn by_paper(self) -> bool {
+        match self {
+            Inputs::Vote { theirs, mine } => theirs >= mine,
+            Inputs::Commit {
+                copies,
+                nodes,
+                entry_term,
+                current_term,
+            } => 2 * copies > nodes && entry_term == current_term,
+        }
+    }
+
+    /// Inputs that Raft can produce, the simplest first. So no entry is of a later term than its leader.
+    pub(super) fn table(decision: Decision) -> Vec<Inputs> {
+        let mut table = Vec::new();
+        match decision {
+            Decision::Vote => {
+                let indexes = [1, 2, 3, 4, 5, HUGE_INDEX];
+                let filled = TERMS.map(|term| indexes.map(|index| (term, index)));
+                let logs = [&[(0, 0)], filled.as_flattened()].concat();
+                for &theirs in &logs {
+                    table.extend(logs.iter().map(|&mine| Inputs::Vote { theirs, mine }));
+                }
+            }
+            Decision::Commit => {
+                let sizes =
+                    (1..=MAX_NODES).flat_map(|nodes| (1..=nodes).map(move |it| (it, nodes)));
+                for (copies, nodes) in sizes {
+                    for current_term in TERMS {
+                        let terms = TERMS.into_iter().filter(|term| *term <= current_term);
+                        table.extend(terms.map(|entry_term| Inputs::Commit {
+                            copies,
+                            nodes,
+                            entry_term,
+                            current_term,
+                        }));
+                    }
+                }
+            }
+        }
+        table.sort_by_key(|inputs| inputs.named().map(|(_, value)| value).sum::<u64>());
+        table
+    }
+
+    /// A sentence about a rule that gives another answer than the paper for these inputs.
+    pub(super) fn difference(self) -> String {
+        let paper = self.by_paper();
+        format!(
+            "For {self}, your rule says {}, and the paper says {paper}.",
+            !paper
+        )
+    }
+}
+
+impl fmt::Display for Inputs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let values = self
+            .named()
+            .map(|(name, value)| format!("{name} = {value}"));
+        f.write_str(&values.collect::<Vec<_>>().join(", "))
+    }
+}
