@@ -286,9 +286,11 @@ describe("the sandbox", () => {
     const page = await open({ height: 800 }, "#exercise=commit-rule");
     const caption = () => page.locator("#played .moment").textContent();
     const grade = () => zonemq("play", page.url(), "--exercise", "commit-rule").status;
-    await page.getByText("Your rule is judged beside them.").waitFor();
+    await page.getByText("Your rule is judged beside them").waitFor();
     assert.match(await checkRule(page, "copies > nodes / 2"), /^✗ Broken\. .*“apple”.* lost/);
     assert.match(await caption(), /copies = 2, nodes = 3, entry_term = 1, current_term = 3/);
+    const rowOfN1 = page.locator(".stage g", { has: page.locator(".subject[data-log='0']") });
+    assert.deepEqual((await rowOfN1.locator("text").allTextContents()).slice(1, 3), ["0", "1"]);
     assert.deepEqual([await page.evaluate(faintTexts), await barriers(page)], [[], []]);
     await page.getByRole("button", { name: "Show the harm" }).click();
     await idle(page);

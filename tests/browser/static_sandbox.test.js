@@ -120,6 +120,9 @@ test("a written rule is judged in the browser, with its progress shown", async (
   const verdict = await checkRule(page, "their_index >= my_index");
   await progress;
   assert.match(verdict, /^✗ Broken\. “cheese” was acknowledged, but is lost/);
+  // The entries of sends that wait one after the other have their own names.
+  const entries = await page.locator(".stage .command").allTextContents();
+  assert.deepEqual(entries.slice(0, 2), ["apple", "bread"]);
   await close(page);
 });
 

@@ -17,8 +17,10 @@ function appendedDuring({ entries, completeFrom }) {
 }
 
 // Names each entry by the message that it has. A message that was sent once more by its node has several entries.
-function nameEntries(appended, sends, names, lateMicros) {
-  const named = new Set();
+function nameEntries(appended, sends, names, lateMicros, start) {
+  // A send that has waited since an earlier step got its entry then.
+  const known = [...names.values()];
+  const named = new Set(sends.filter(({ body, began }) => began < start && known.includes(body)));
   for (const [key, entry] of appended) {
     if (names.has(key)) continue;
     const isOf = ({ queue, began }) =>
@@ -41,7 +43,7 @@ const quoted = (body) => `“${body}”`;
 // microseconds of the recording. Those of earlier steps have ended before it: their entries may be written again.
 // The times may be up to `lateMicros` too late.
 export function addCalls(recording, { sends, receives }, names, lateMicros = 0) {
-  nameEntries(appendedDuring(recording), sends, names, lateMicros);
+  nameEntries(appendedDuring(recording), sends, names, lateMicros, recording.start);
   recording.names = names;
   recording.isLesson = true;
   const add = (through, call) => {

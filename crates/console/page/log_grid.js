@@ -11,7 +11,7 @@ const DISK = { height: 4, gap: 2 };
 const BADGE = 8;
 const ROW_HEIGHT = CELL.height + DISK.gap + DISK.height + BADGE + 1;
 // The columns with the state of each node. Its term stands at the node itself.
-const STATE = { heads: ["vote", "commit", "match"], width: 58 };
+const STATE = { heads: ["vote", "commit", "yours", "match"], width: 58 };
 // The widths of a node's name, and of the mark for entries that are left out.
 const ROW_NAME = 34;
 const LEFT_OUT = 20;
@@ -135,7 +135,10 @@ function drawEntry(row, recording, [node, index], time, box) {
  * @type {(recording: import("./recording.js").Recording, node: number, time: number) => Record<string, string | number>} */
 function stateOf(recording, node, time) {
   const matched = recording.matched(recording.leader(time), node, time);
+  const leads = recording.role(node, time).role === "leader";
+  const written = leads && recording.writtenCommits?.[node].findLast(({ at }) => at <= time);
   return {
+    yours: written ? recording.number(written.index) : "",
     vote: recording.vote(node, time) ?? (recording.elections[node].length > 0 ? "–" : ""),
     commit: recording.number(recording.positions(node, time).committed),
     match: matched === undefined ? "" : recording.number(matched),

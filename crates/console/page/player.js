@@ -14,6 +14,7 @@ export const SIGNS = {
   commit: "The column “commit” is the last entry that a node knows to be committed.",
   match: "The column “match” is how far the leader knows a log to equal its own.",
   queue: "A node applies committed entries to its own queue.",
+  yours: "The column “yours” is the last entry that a leader would call committed under your rule.",
   log: "Each box is an entry. A bar below it means: on disk.",
   copies: "A dashed entry is not committed yet.",
   workers:

@@ -64,7 +64,8 @@ export class Recording {
    * @param {StepData} step The simulator also knows the snapshots, the queues, and the links that hold messages at the end.
    * @param {Recording} [previous] The recording of the step before.
    */
-  constructor(data, { held = [], snapshots = [], queues = [] } = {}, previous = undefined) {
+  constructor(data, step = {}, previous = undefined) {
+    const { held = [], snapshots = [], queues = [], written_commits: writtenCommits = [] } = step;
     this.nodes = data.nodes;
     this.end = data.end;
     this.clockError = data.clock_error;
@@ -79,6 +80,7 @@ export class Recording {
     this.entries = of(data.entries);
     this.snapshots = of(snapshots);
     this.queues = of(queues);
+    this.writtenCommits = of(writtenCommits);
     /** The commit indexes that nodes have forgotten in a restart. A node still had its index at the time `until` of a
      * recording, which can be that of an earlier step. That is the time `at` of this one, or before its start.
      * @type {{ recording: Recording, node: number, until: number, at: number }[]} */

@@ -69,6 +69,7 @@ export interface StepData {
   held?: { from: string; to: string; messages: string[] }[];
   snapshots?: { at: number; node: number; index: number }[];
   queues?: QueueMark[];
+  written_commits?: { at: number; node: number; index: number }[];
 }
 
 /** From this time on, a node has these messages, oldest first. `index` is that of the entry which sent a message. */

@@ -32,8 +32,8 @@ pub use self::outcome::{
     Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent,
 };
 pub use self::recorded::{
-    BrokenGuarantee, GUARANTEES, HeldLink, QueueMark, QueuedMessage, RecordedStep, SnapshotMark,
-    Story,
+    BrokenGuarantee, CommitMark, GUARANTEES, HeldLink, QueueMark, QueuedMessage, RecordedStep,
+    SnapshotMark, Story,
 };
 pub use self::rule::{Definition, Elections, Rule};
 pub use self::verb::Verb;

@@ -76,6 +76,9 @@ pub struct RecordedStep<R> {
     /// The queue of each node at the start, and its changes, ordered by time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queues: Vec<QueueMark>,
+    /// With a written rule for commits: its decisions, ordered by time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub written_commits: Vec<CommitMark>,
     /// What the nodes did.
     pub recording: R,
 }
@@ -109,6 +112,16 @@ pub struct QueueMark {
     /// The index of the node in the recording.
     pub node: usize,
     pub messages: Vec<QueuedMessage>,
+}
+
+/// From this time on, a leader would have this commit index under a written rule.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "plain data")]
+pub struct CommitMark {
+    pub at: u64,
+    /// The index of the node in the recording.
+    pub node: usize,
+    pub index: u64,
 }
 
 /// A message in the queue of one node.

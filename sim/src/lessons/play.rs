@@ -84,12 +84,11 @@ pub(crate) fn play(args: &PlayArgs) -> anyhow::Result<ExitCode> {
     let is_missed = lesson.without.is_none() && story.steps.iter().any(|step| step.missed);
     Ok(ExitCode::from(match (grade, &story.rule) {
         (Some(grade), _) => u8::from(!grade.is_right),
-        (None, Some(RuleVerdict::Agrees { .. })) => 0,
         (None, Some(RuleVerdict::Broken(_))) => 1,
         (None, Some(RuleVerdict::Differs { .. })) => 2,
         (None, None) if !story.broken.is_empty() => 1,
         (None, None) if is_missed => 2,
-        (None, None) => 0,
+        (None, Some(RuleVerdict::Agrees { .. }) | None) => 0,
     }))
 }
 

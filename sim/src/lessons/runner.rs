@@ -285,6 +285,8 @@ impl LessonRunner {
             held,
             snapshots,
             queues: self.queues.marks(&recording, start),
+            written_commits: (self.trial.as_ref())
+                .map_or_else(Vec::new, |trial| trial.commits(&recording, start)),
             recording,
         })
     }

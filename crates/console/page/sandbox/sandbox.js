@@ -48,7 +48,6 @@ let pending = 0;
 const FIRST_STEPS = [{ do: "send", body: "apple" }];
 // New scripts say this. A script without the key has zonemq's elections, on which the solutions of exercises rely.
 const NEW_SCRIPT = { elections: "paper" };
-const FIGURE_2 = ["term", "vote", "commit", "match"];
 
 const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
 
@@ -84,7 +83,14 @@ async function run(changes, known, moment) {
   state = next;
   const isHarmful = story.rule?.verdict === "broken";
   if (isHarmful) state.judged = result;
-  const shows = byId("show-queues").checked ? [...FIGURE_2, "queue"] : undefined;
+  // A phone has room for three columns, and votes do not matter to a rule for commits.
+  const shows = [
+    "term",
+    decisionOf(state.script) === "commit" ? "yours" : "vote",
+    "commit",
+    "match",
+  ];
+  if (byId("show-queues").checked) shows.push("queue");
   const { steps } = new RecordedLesson({ ...lesson, picture: "cluster", shows }, story.steps);
   const { recording } = steps[Math.max(0, done - 1)];
   if (done === 0) player.preview(recording, "end");

@@ -24,8 +24,7 @@ export const DECISIONS = {
       ["copies, nodes", "how many nodes have it, including the leader, and how many there are"],
       ["entry_term, current_term", "the term of the entry, and of the leader"],
     ],
-    effect:
-      "The nodes keep Raft’s rule, and the picture shows their commits. Your rule is judged beside them.",
+    effect: "The nodes keep Raft’s rule. Your rule is judged beside them, in the column “yours”.",
   },
 };
 

@@ -9,7 +9,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use zonemq_lessons::CommitMark;
 use zonemq_raft::{Group, Role};
+use zonemq_recording::{Recording, micros};
 
 use super::expression::{BadRule, Expression};
 use super::inputs::Inputs;
@@ -51,6 +53,8 @@ pub(in crate::lessons) struct Commits {
     unmarked: BTreeMap<EntryId, Answer>,
     /// The marked entries that a later leader has lacked.
     lost: BTreeMap<EntryId, Leader>,
+    /// By the name of a leader: each new value that its commit index would have had under the rule.
+    indexes: BTreeMap<String, Vec<(Duration, u64)>>,
 }
 
 impl Commits {
@@ -62,6 +66,7 @@ impl Commits {
             marked: BTreeMap::new(),
             unmarked: BTreeMap::new(),
             lost: BTreeMap::new(),
+            indexes: BTreeMap::new(),
         }
     }
 
@@ -133,7 +138,30 @@ impl Commits {
                 }
             }
         }
+        let last = log.iter().rfind(|entry| self.marked.contains_key(entry));
+        let index = last.map_or(first - 1, |entry| entry.index);
+        let indexes = self.indexes.entry(format!("n{}", leader.id)).or_default();
+        if indexes.last().is_none_or(|(_, known)| *known != index) {
+            indexes.push((cluster.now(), index));
+        }
         Ok(())
+    }
+
+    /// The commit indexes of leaders under the rule, until the end of a recording that begins at `start`.
+    pub(super) fn marks(&self, recording: &Recording, start: Duration) -> Vec<CommitMark> {
+        let mut marks = Vec::new();
+        for (node, named) in recording.nodes.iter().enumerate() {
+            let changes = self.indexes.get(&named.name).map_or(&[][..], Vec::as_slice);
+            let begun = changes.partition_point(|(at, _)| *at <= start);
+            let shown = changes[begun.saturating_sub(1)..].iter();
+            marks.extend(shown.map(|&(at, index)| CommitMark {
+                at: micros(at.saturating_sub(start)),
+                node,
+                index,
+            }));
+        }
+        marks.sort_by_key(|mark| mark.at);
+        marks
     }
 
     /// The harm, if the rule is unsafe or stuck. `bodies` has the messages of entries, which a counterexample prefers to
@@ -172,7 +200,7 @@ impl Commits {
         let unmarked = self.unmarked.iter();
         let (entry, answer) = unmarked.min_by_key(|it| !bodies.contains_key(it.0))?;
         let words = format!(
-            "A quorum has {}, but your rule never calls it committed. Until another node gets it, no client would get an answer.",
+            "A quorum has {}, so Raft's rule commits it. Yours does not, and no client would get an answer until another node has it.",
             name(entry)
         );
         Some(harm("liveness", answer, words))

@@ -7,7 +7,7 @@ use zonemq_lessons::Decision;
 
 /// Longer than any factor with which a student would weigh the term against the index.
 const HUGE_INDEX: u64 = 1_000_000_000;
-const TERMS: [u64; 5] = [1, 2, 3, 4, 100];
+const TERMS: [u64; 6] = [1, 2, 3, 4, 5, 100];
 const MAX_NODES: u64 = 7;
 
 /// The values for which a rule is asked.

@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_lessons::{
-    Counterexample, Decision, Lesson, Moment, RecordedStep, RuleVerdict, Story, WrittenRule,
+    CommitMark, Counterexample, Decision, Lesson, Moment, RecordedStep, RuleVerdict, Story,
+    WrittenRule,
 };
 use zonemq_recording::{Recording, micros};
 
@@ -110,6 +111,14 @@ impl Trial {
         match self {
             Trial::Votes(votes) => votes.look(cluster.now()),
             Trial::Commits(commits) => commits.look(cluster, has_ended),
+        }
+    }
+
+    /// What a rule for commits has decided during a recording that begins at `start`.
+    pub(super) fn commits(&self, recording: &Recording, start: Duration) -> Vec<CommitMark> {
+        match self {
+            Trial::Votes(_) => Vec::new(),
+            Trial::Commits(commits) => commits.marks(recording, start),
         }
     }
 

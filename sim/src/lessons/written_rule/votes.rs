@@ -11,10 +11,12 @@ use super::expression::{BadRule, Expression};
 use super::inputs::Inputs;
 use super::{Deviation, Harm};
 
+/// A node reports a vote in which the rule has differed from the paper's, or that the rule has failed.
+type Report = Result<(VoteCase, Inputs), BadRule>;
+
 /// The votes in which the rule has differed from the paper's.
 pub(in crate::lessons) struct Votes {
-    /// The nodes report each such vote here, without its time, or that the rule has failed.
-    reported: Arc<Mutex<Vec<Result<(VoteCase, Inputs), BadRule>>>>,
+    reported: Arc<Mutex<Vec<Report>>>,
     deviations: Vec<Deviation>,
 }
 
