@@ -298,6 +298,12 @@ describe("the sandbox", () => {
     assert.equal(await page.locator(".stage text", { hasText: /^apple$/ }).count(), 0);
     assert.equal(grade(), 1);
     const right = "2 * copies > nodes && entry_term == current_term";
+    await page.locator("#rule").fill(right);
+    await page.getByRole("button", { name: "Copy link" }).click();
+    await page.getByText("Check your rule first.").waitFor();
+    assert.match(await checkRule(page, "copies >= 2"), /^✗ Broken/);
+    const small = (await page.evaluate(shownTexts)).filter(({ pixels }) => pixels < 11);
+    assert.deepEqual(small, []);
     assert.match(await checkRule(page, `${right} || copies == nodes`), /^≠ Differs/);
     assert.match(await checkRule(page, right), /^✓ Agrees/);
     await page.reload();

@@ -145,7 +145,7 @@ pub(crate) const GLOSSARY: [Definition; 17] = [
     ),
     define(
         "up to date",
-        "the log whose last term is higher, or with equal ones the longer.",
+        "the log that ends in the higher term, or else the longer one.",
     ),
     define(
         "sync",

@@ -103,7 +103,7 @@ fn prepared(rule: &WrittenRule, number: usize) -> anyhow::Result<Script> {
 }
 
 /// Tries a rule in the student's own script, whose number is 0, or in a prepared one. The story has a verdict if it shows
-/// harm, or if this is the last script: the caller has then tried all others.
+/// harm, or if this is the last prepared script: the caller has then tried the earlier ones.
 fn try_once(
     own: Script,
     rule: &WrittenRule,
@@ -132,22 +132,31 @@ fn try_all(
     // The original may be a pipe.
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(file.path(), &own.text)?;
-    let mut number = usize::from(own.lesson.steps.is_empty());
-    loop {
+    let harm_in = |number: usize, title: &str| {
         let story = play_in_new_process(file.path().as_ref(), &format!("--trial={number}"))?;
-        let prepared = (number > 0).then(|| prepared(rule, number)).transpose()?;
+        let is_broken = matches!(story.rule, Some(RuleVerdict::Broken(_)));
         if shows_progress {
-            let title = prepared
-                .as_ref()
-                .map_or("Your script", |it| &it.lesson.title);
-            let is_broken = matches!(story.rule, Some(RuleVerdict::Broken(_)));
             println!("{title}: {}", if is_broken { "harm" } else { "no harm" });
         }
+        anyhow::Ok((story, is_broken))
+    };
+    let mut number = 1;
+    let (last, story, is_broken) = loop {
+        let script = prepared(rule, number)?;
+        let (story, is_broken) = harm_in(number, &script.lesson.title)?;
         if story.rule.is_some() {
-            return Ok((prepared.unwrap_or(own), story));
+            break (script, story, is_broken);
         }
         number += 1;
+    };
+    // The student's own steps come last, because they may end before the harm can be seen.
+    if !is_broken
+        && !own.lesson.steps.is_empty()
+        && let (story, true) = harm_in(0, "Your script")?
+    {
+        return Ok((own, story));
     }
+    Ok((last, story))
 }
 
 /// The name and the text of a bundled file, or else of the one with this path.

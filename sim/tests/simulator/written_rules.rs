@@ -79,7 +79,7 @@ fn right_rule_agrees_with_the_paper_however_it_is_spelled() {
 fn rule_that_differs_without_harm_is_neither_broken_nor_graded_right() {
     let weighted = "1000 * their_term + their_index >= 1000 * my_term + my_index";
     for (key, rule, input) in [
-        ("vote", weighted, "_index = 1000000000"),
+        ("vote", weighted, "_index = 1099511627776"),
         (
             "commit",
             &format!("{COMMIT} || copies == nodes"),

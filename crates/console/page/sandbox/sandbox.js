@@ -16,6 +16,7 @@ import {
   NO_WRITTEN_RULE,
   showRuleProgress,
   showRuleVerdict,
+  showsHarm,
   tryRule,
 } from "./written_rule.js";
 
@@ -81,8 +82,7 @@ async function run(changes, known, moment) {
   const result = known ?? (await simulate(fileToRun(next), exercise));
   const { lesson, story, grade } = result;
   state = next;
-  const isHarmful = story.rule?.verdict === "broken";
-  if (isHarmful) state.judged = result;
+  if (showsHarm(result) && !showsHarm(state.judged)) state.judged = result;
   // A phone has room for three columns, and votes do not matter to a rule for commits.
   const shows = [
     "term",
@@ -98,7 +98,6 @@ async function run(changes, known, moment) {
   if (moment !== undefined) player.stopAt(moment.at, moment.words);
   targets.show(recording);
   showVerdict(byId("verdict"), story.broken, recording);
-  byId("verdict").hidden = isHarmful;
   isVerdictCleared = false;
   drawExercise(grade, story.broken);
   byId("first-try").hidden =
@@ -113,9 +112,10 @@ async function run(changes, known, moment) {
 }
 
 // Makes a counterexample the script, and stops its picture at a moment.
-function showCounterexample(judged, moment, changes) {
+async function showCounterexample(judged, moment, changes) {
   const script = { ...judged.keys, title: undefined, elections: "paper" };
-  return run({ ...changes, script, done: moment.step }, judged, moment);
+  await run({ ...changes, script, done: moment.step, judged }, judged, moment);
+  player.words.scrollIntoView({ block: "nearest" });
 }
 
 // Runs a script with a written rule, and then the prepared scripts. Shows the counterexample, if there is one.
@@ -126,10 +126,11 @@ async function judgeRule(changes, known) {
   showRuleProgress("Trying your rule …", 0);
   const own = known ?? (await simulate(file, next.exercise));
   const judged = await tryRule(file, next.exercise, own);
-  const { verdict, decision } = judged.story.rule;
-  if (verdict !== "broken") return run({ ...changes, judged }, own);
-  await showCounterexample(judged, decision, changes);
-  player.svg.scrollIntoView({ block: "nearest" });
+  if (!showsHarm(judged)) return run({ ...changes, judged }, own);
+  // The browser's Back button then returns to the steps that the counterexample replaces.
+  if (address === location.hash && decisionOf(state.script) === undefined)
+    history.pushState(null, "", address);
+  return showCounterexample(judged, judged.story.rule.decision, changes);
 }
 
 function enqueue(action) {
@@ -169,6 +170,8 @@ async function openFile(file, exercise) {
     script.step.length > 0 && (exercise?.voters ?? result.lesson.voters) === result.lesson.voters;
   if (script.step.length === 0) script.step = exercise?.step ?? [];
   const written = decisionOf(script);
+  if (written === undefined && decisionOf(result?.keys ?? {}) !== undefined)
+    throw new Error("The file has a written rule, which this exercise does not ask for.");
   const decision = exercise?.write ?? written;
   const changes = { script, done: script.step.length, exercise, decision, judged: undefined };
   byId("rule").value = written === undefined ? "" : script[DECISIONS[written].key];
@@ -199,7 +202,6 @@ async function openLink(link) {
 // The verdict on the previous script must not be taken for that on a link or file that could not be run.
 function clearVerdict() {
   say(byId("verdict"), "There is no verdict: the script could not be run.", "verdict");
-  byId("verdict").hidden = false;
   say(byId("grade"), "");
   state.judged = undefined;
   isVerdictCleared = true;
@@ -314,19 +316,29 @@ function drawGrade(isRight, why = "") {
   else say(byId("grade"), `The exercise is not solved yet.${why}`, "");
 }
 
+// Whether the editor has another text than the script. An editor has no carriage returns.
+function isRuleUnchecked() {
+  const text = state.script[DECISIONS[state.decision]?.key] ?? "";
+  return text.replace(/\r\n?/g, "\n") !== byId("rule").value;
+}
+
+// A student must not hand in an earlier rule than the one in the editor.
+function refusesUncheckedRule() {
+  if (isRuleUnchecked()) say(byId("copied"), "Check your rule first.");
+  return isRuleUnchecked();
+}
+
 // The verdict and the grade of a written rule are shown only while the editor has that rule.
 function drawRule() {
-  const { script, exercise, decision } = state;
+  const { exercise, decision } = state;
   drawRuleEditor(decision);
-  // An editor has no carriage returns.
-  const text = script[DECISIONS[decision]?.key]?.replace(/\r\n?/g, "\n");
-  const judged = text === byId("rule").value ? state.judged : undefined;
+  const judged = isRuleUnchecked() ? undefined : state.judged;
   showRuleVerdict(judged?.story.rule, (moment) =>
     enqueue(() => showCounterexample(judged, moment)),
   );
   // Otherwise, the verdict on the script could be taken for one on the rule.
-  if (decision !== undefined && judged === undefined && !isVerdictCleared)
-    byId("verdict").hidden = true;
+  byId("verdict").hidden =
+    decision !== undefined && (judged === undefined || showsHarm(judged)) && !isVerdictCleared;
   if (exercise?.write !== undefined) drawGrade(judged?.grade.is_right);
 }
 
@@ -414,6 +426,7 @@ byId("one-entry").addEventListener("change", ({ target: { checked } }) =>
 );
 byId("cancel").addEventListener("click", () => cancel("The run was cancelled."));
 byId("copy").addEventListener("click", async () => {
+  if (refusesUncheckedRule()) return;
   try {
     await navigator.clipboard.writeText(new URL(address, location.href).href);
     say(byId("copied"), "Copied.");
@@ -422,6 +435,7 @@ byId("copy").addEventListener("click", async () => {
   }
 });
 byId("save").addEventListener("click", () => {
+  if (refusesUncheckedRule()) return;
   const href = URL.createObjectURL(new Blob([fileOf(untilNow())], { type: "application/toml" }));
   element("a", { href, download: "script.toml" }).click();
   URL.revokeObjectURL(href);

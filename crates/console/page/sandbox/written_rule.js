@@ -51,19 +51,21 @@ export function drawRuleEditor(decision) {
   );
 }
 
-/** Tries the rule of a file in the prepared scripts, unless its own run has a verdict. Resolves with the run that has it.
+/** Tries the rule of a file in the prepared scripts, and resolves with the run that has the verdict. `own` is the run of
+ * the file's steps. It counts last, because those steps may end before the harm can be seen.
  * @type {(file: string | Blob, exercise: object | undefined, own: any) => Promise<any>} */
 export async function tryRule(file, exercise, own) {
-  let result = own;
-  for (let trial = 1; result.story.rule === undefined; trial += 1) {
-    showRuleProgress(
-      `Trying your rule in script ${trial} of ${own.trials} …`,
-      trial / (own.trials + 1),
-    );
-    result = await simulate(file, exercise, trial);
+  for (let trial = 1; ; trial += 1) {
+    const words = `Trying your rule in script ${trial} of ${own.trials} …`;
+    showRuleProgress(words, trial / (own.trials + 1));
+    const result = await simulate(file, exercise, trial);
+    if (result.story.rule !== undefined) return [result, own].find(showsHarm) ?? result;
   }
-  return result;
 }
+
+/** Whether a run is a counterexample to its written rule.
+ * @type {(result?: any) => boolean} */
+export const showsHarm = (result) => result?.story.rule?.verdict === "broken";
 
 /** @type {(words: string, value: number) => void} */
 export function showRuleProgress(words, value) {

@@ -81,6 +81,8 @@ async fn capture_with(mut command: Command, errors: Stdio) -> Result<String, Fai
     if !has_verdict {
         let failure = match String::from_utf8_lossy(&stderr).trim() {
             "" => anyhow!("{PROGRAM} failed ({status})"),
+            // The simulator has said what is wrong with its input, or that it has failed itself.
+            reason if status.code() == Some(NO_VERDICT.into()) => anyhow!("{reason}"),
             reason => anyhow!("{PROGRAM} failed ({status}): {reason}"),
         };
         return Err(with_cause(failure.into()).await);

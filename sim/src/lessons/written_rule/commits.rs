@@ -200,7 +200,7 @@ impl Commits {
         let unmarked = self.unmarked.iter();
         let (entry, answer) = unmarked.min_by_key(|it| !bodies.contains_key(it.0))?;
         let words = format!(
-            "A quorum has {}, so Raft's rule commits it. Yours does not, and no client would get an answer until another node has it.",
+            "A quorum has {}, so Raft's rule commits it. Yours does not, so the clients would wait for their answers.",
             name(entry)
         );
         Some(harm("liveness", answer, words))

@@ -9,7 +9,7 @@ use zonemq_lessons::WrittenRule;
 
 use super::inputs::{self, Inputs};
 
-/// Twice as deep as the longest rule can nest its operators in a way that a person would write.
+/// How deep parentheses and operators may nest. It bounds the stack of the parser.
 const MAX_DEPTH: usize = 64;
 const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
 
@@ -19,6 +19,7 @@ const SIGNS: &[(&[&str], &str)] = &[
         &["//", "/*", "#"],
         "a rule has no comments, and / already rounds down",
     ),
+    (&["> =", "< =", "! =", "= ="], "remove the space"),
     (&["===", "!=="], "compare with == or !="),
     (&["=>", "≥"], "write >="),
     (&["=<", "≤"], "write <="),
@@ -39,6 +40,9 @@ const WORDS: &[(&str, &str)] = &[
     ("or", "write ||"),
     ("not", "write !"),
     ("then", "write if A { B } else { C }"),
+    ("elif", "write else if"),
+    ("floor", "/ already rounds down"),
+    ("ceil", "(a + 1) / 2 is half of a, rounded up"),
     ("return", "a rule is one expression: leave this word out"),
     (
         "let",
@@ -80,15 +84,19 @@ impl Expression {
         check_spelling(&text, names)?;
         let engine = engine();
         let tree = engine.compile_expression(&text).map_err(|error| {
+            let at = error.position().position();
             let problem = match error.err_type() {
                 ParseErrorType::ExprTooDeep => "it is nested too deeply".to_owned(),
                 ParseErrorType::UnexpectedEOF => "it ends too early".to_owned(),
+                other if text.contains("if") => {
+                    format!("{other}. A condition is written if A {{ B }} else {{ C }}")
+                }
+                _ if text.chars().nth(at.unwrap_or(0).saturating_sub(1)) == Some(',') => {
+                    "there are no tuples, so compare one pair of numbers at a time".to_owned()
+                }
                 other => other.to_string(),
             };
-            BadRule::Syntax {
-                at: error.position().position(),
-                problem,
-            }
+            BadRule::Syntax { at, problem }
         })?;
         Ok(Expression { engine, tree })
     }
@@ -125,6 +133,8 @@ fn engine() -> Engine {
     engine
         .register_fn("!", |value: bool| !value)
         .register_fn("-", INT::saturating_neg)
+        .register_fn("/", |a: INT, b: INT| floor_division(a, b).map(|it| it.0))
+        .register_fn("%", |a: INT, b: INT| floor_division(a, b).map(|it| it.1))
         .register_fn("abs", INT::saturating_abs)
         .register_fn("min", INT::min)
         .register_fn("max", INT::max);
@@ -141,6 +151,21 @@ fn engine() -> Engine {
             .register_fn(sign, move |_: INT, _: bool| mixed());
     }
     engine
+}
+
+/// The quotient, rounded down, and the remainder. rhai would round a negative quotient up.
+fn floor_division(a: INT, b: INT) -> Result<(INT, INT), Box<EvalAltResult>> {
+    let why = if b == 0 {
+        "division by zero"
+    } else {
+        "overflow"
+    };
+    let (quotient, remainder) = a.checked_div(b).zip(a.checked_rem(b)).ok_or(why)?;
+    Ok(if remainder != 0 && (remainder < 0) != (b < 0) {
+        (quotient - 1, remainder + b)
+    } else {
+        (quotient, remainder)
+    })
 }
 
 /// Accepts only the signs and words of arithmetic and logic, and the names of the inputs.
@@ -225,6 +250,7 @@ mod tests {
     fn usual_spellings_of_arithmetic_and_logic_are_evaluated() {
         for text in [
             "nodes / 2 == 1 && nodes % 2 == 1",
+            "-nodes / 2 == -2 && -nodes % 2 == 1",
             "!(copies <= nodes - copies)\n\t&& -copies < 0",
             "if copies != 2 { false } else if nodes > 3 { false } else { true }",
             "max(copies, nodes) == 3 & min(copies, nodes) == 2 | abs(-1) == 2",
@@ -253,6 +279,9 @@ mod tests {
             ),
             ("loop { }", "“loop”"),
             ("copies == \"2\"", "at character 11: a rule consists of"),
+            ("(copies, 1) > (nodes, 1)", "there are no tuples"),
+            ("true if copies > 1 else false", "if A { B } else { C }"),
+            ("copies > = 2", "remove the space"),
             ("copies >", "it ends too early"),
             ("(copies > 1", "is no expression at character 12"),
             (&deep, "nested too deeply"),

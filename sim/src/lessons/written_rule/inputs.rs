@@ -6,9 +6,9 @@ use std::fmt;
 use zonemq_lessons::Decision;
 
 /// Longer than any factor with which a student would weigh the term against the index.
-const HUGE_INDEX: u64 = 1_000_000_000;
+const HUGE_INDEX: u64 = 1 << 40;
 const TERMS: [u64; 6] = [1, 2, 3, 4, 5, 100];
-const MAX_NODES: u64 = 7;
+const SIZES: [u64; 8] = [1, 2, 3, 4, 5, 6, 7, 20];
 
 /// The values for which a rule is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,8 +76,9 @@ impl Inputs {
                 }
             }
             Decision::Commit => {
-                let sizes =
-                    (1..=MAX_NODES).flat_map(|nodes| (1..=nodes).map(move |it| (it, nodes)));
+                let sizes = SIZES
+                    .into_iter()
+                    .flat_map(|nodes| (1..=nodes).map(move |it| (it, nodes)));
                 for (copies, nodes) in sizes {
                     for current_term in TERMS {
                         let terms = TERMS.into_iter().filter(|term| *term <= current_term);
