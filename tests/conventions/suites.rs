@@ -38,12 +38,12 @@ fn every_suite_is_in_the_tier_full_and_in_its_workflow() {
 
 #[test]
 fn every_suite_is_described() {
-    let guide = read("CONTRIBUTING.md");
+    let guide = read("tests/README.md");
     let mut suites = defined();
     suites.retain(|suite| !guide.contains(&format!("| `{suite}` |")));
     assert!(
         suites.is_empty(),
-        "CONTRIBUTING.md has no row for {suites:?}"
+        "tests/README.md has no row for {suites:?}"
     );
 }
 

@@ -53,7 +53,7 @@ def test_the_service_stays_stopped_if_its_settings_are_wrong(installed):
 
 def test_the_service_gets_the_cluster_key_as_the_manual_says(installed):
     guest = installed
-    manual = (ROOT / "docs/install.md").read_text()
+    manual = (ROOT / "docs/systemd.md").read_text()
     (lines,) = re.findall(r"```ini\n(\[Service\]\nLoadCredential.*?)```", manual, re.DOTALL)
     guest("umask 077; zonemq cluster-key >/etc/zonemq/cluster.key")
     folder = "/etc/systemd/system/zonemq.service.d"
