@@ -1,4 +1,4 @@
-"""The quick start of the README, with a program for ARM under qemu: see `scripts/arm-checks`.
+"""The quick start of the README, with a program for ARM under qemu: see `scripts/suites/arm`.
 
 The faults of the quick start are left out. `zonemq fault` gives nodes half a second to respond, and
 emulated nodes often need longer.

@@ -1,6 +1,6 @@
 """A Debian system under qemu, with its own kernel, systemd and Docker, but no network device.
 
-`scripts/build-guest` makes its disk, which no run changes. Commands reach it through a serial port.
+`scripts/suites/build-guest` makes its disk, which no run changes. Commands reach it through a serial port.
 """
 
 import contextlib

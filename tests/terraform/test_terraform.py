@@ -1,6 +1,6 @@
 """OpenTofu with the real AWS provider manages queues, topics and subscriptions.
 
-`scripts/terraform-checks` installs both, and runs this file under `zonemq with`.
+`scripts/suites/terraform` installs both, and runs this file under `zonemq with`.
 """
 
 import json
