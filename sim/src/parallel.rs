@@ -10,7 +10,7 @@ pub(crate) fn count(wanted: Option<usize>) -> usize {
     wanted.unwrap_or_else(cores).max(1)
 }
 
-/// Does the work for each item, on so many threads. An item is taken only when a thread is free.
+/// Does the work for each item, on this many threads. An item is taken only when a thread is free.
 pub(crate) fn for_each<T>(
     jobs: Option<usize>,
     items: impl Iterator<Item = T> + Send,

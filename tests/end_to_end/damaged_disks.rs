@@ -96,7 +96,7 @@ async fn send(queue: &Queue, count: u64) {
     }
 }
 
-/// Receives and deletes all messages, of which there must be so many.
+/// Receives and deletes all messages, of which there must be this many.
 async fn assert_drained(queue: &Queue, count: u64) {
     let counts = until_seen(
         "the queue is served",

@@ -78,7 +78,7 @@ async fn until_task(
     }
 }
 
-/// Sends so many messages, in batches through all clients at once, and returns their bodies.
+/// Sends this many messages, in batches through all clients at once, and returns their bodies.
 async fn send_many(clients: &[Client], queue: &Queue, count: usize) -> BTreeSet<String> {
     const ENTRIES: usize = 10;
     const TASKS: usize = 12;

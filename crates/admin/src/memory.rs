@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::prediction::names;
 
-/// Operators are warned once so much of the capacity is used.
+/// Operators are warned once this share of the capacity is used.
 pub const WARNING_PERCENT: u64 = 65;
 /// From here on, the largest queues take no messages, and smaller ones follow as the memory fills.
 pub const REFUSAL_PERCENT: u64 = 80;

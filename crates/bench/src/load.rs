@@ -25,7 +25,7 @@ use crate::tally::{Operation, Tally, interval_of};
 
 /// Interval of progress updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-/// Filling fails if a queue accepts no messages for so long.
+/// Filling fails if a queue accepts no messages for this long.
 const FILL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum pause after filling, in which the server can finish background work. The pause is as long as filling took.
 const MAX_PAUSE_AFTER_FILL: Duration = Duration::from_secs(3);

@@ -200,7 +200,7 @@ impl Options {
             }
         }
         if let Some(fill) = self.workload.fill() {
-            // A batch waits until so many messages are missing.
+            // A batch waits until this many messages are missing.
             let least = self.batch as u64;
             within("messages to begin with", fill, least, MAX_FILL)?;
         }

@@ -86,7 +86,7 @@ impl Tally {
         &self.operations[operation as usize]
     }
 
-    /// Counts a request with so many messages that ended at this time.
+    /// Counts a request with this many messages that ended at this time.
     pub(crate) fn done(
         &mut self,
         operation: Operation,
@@ -112,7 +112,7 @@ impl Tally {
         }
     }
 
-    /// Counts a message that was received so long after it was sent.
+    /// Counts a message that was received this long after it was sent.
     pub(crate) fn arrived(&mut self, took: Duration) {
         self.send_to_receive.saturating_record(micros(took));
     }

@@ -198,7 +198,7 @@ pub(crate) fn voters(written: Option<u8>) -> Result<u8, FileError> {
     }
 }
 
-/// The tables `[[step]]` of this text, for a cluster that begins with so many nodes.
+/// The tables `[[step]]` of this text, for a cluster that begins with this many nodes.
 pub(crate) fn steps(
     text: &str,
     tables: Vec<toml::Spanned<toml::Table>>,

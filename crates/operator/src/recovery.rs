@@ -21,7 +21,7 @@ const UNKNOWN_FOR: Duration = Duration::from_secs(5);
 /// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(300);
-/// A step that fails so often in a row is reported, since it may need the operator.
+/// A step that fails this often in a row is reported, since it may need the operator.
 const LASTING_FAILURE: u32 = 10;
 
 /// The surroundings of a recovery: the node that coordinates it, a clock, and the person who decides. Any error ends the

@@ -21,7 +21,7 @@ const QUICK_BACKLOGS: [u64; 1] = [1_000];
 const BATCHES: [u64; 4] = [1, 16, 64, 256];
 const BATCHES_BACKLOG: u64 = 100_000;
 const BODY_BYTES: usize = 1024;
-/// So many are measured before they are undone: few against the shortest backlog.
+/// The number of operations that are measured before they are undone. It is small compared with the shortest backlog.
 const CHUNK: u64 = 50;
 /// SQS's longest.
 const RECEIVED_AT_ONCE: u64 = 10;
@@ -187,7 +187,7 @@ impl Backlog {
         took
     }
 
-    /// One batch of so many sends, as they come from many connections.
+    /// One batch of this many sends, as they come from many connections.
     fn time_batch(&mut self, sends: u64) -> Duration {
         let commands = (0..sends).map(|_| self.send()).collect();
         let batch = [self.entry(commands)];
@@ -206,7 +206,7 @@ fn handles_in(replies: &[Reply<ContentLocation>]) -> Vec<ReceiptHandle> {
     received.map(|message| message.receipt_handle).collect()
 }
 
-/// So many iterations, in chunks that the backlog does not notice.
+/// Runs the iterations in chunks that hardly change the size of the backlog.
 fn in_chunks(iterations: u64, mut time: impl FnMut(u64) -> Duration) -> Duration {
     let chunks = (0..iterations).step_by(usize::try_from(CHUNK).expect("a small number"));
     chunks.map(|done| time(CHUNK.min(iterations - done))).sum()

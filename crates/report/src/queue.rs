@@ -14,7 +14,7 @@ const MIN_INTERVAL: u64 = 1_000_000;
 const MAX_INTERVALS: u64 = 100;
 /// A shorter time before the first disturbance does not show which backlog is normal.
 const MIN_CALM: u64 = 1_000_000;
-/// So many messages more than twice the normal backlog do not prove that a queue has not recovered.
+/// A queue counts as recovered although its backlog exceeds twice the normal one by this many messages.
 const NEAR_NORMAL: u64 = 5;
 
 /// The measurements of the messages of a queue, of a tenant, or of a whole run. What the clients could not see is `None`.
@@ -83,7 +83,7 @@ pub(crate) enum Recovery {
     /// Nothing has disturbed the run, or nothing shows what is normal.
     #[default]
     Unknown,
-    /// So long after the end of the last one.
+    /// This long after the end of the last one.
     After(u64),
     Never,
 }

@@ -159,10 +159,10 @@ pub enum Work {
 pub(crate) struct JobQueue {
     /// Whether it is a FIFO queue.
     pub(crate) fifo: bool,
-    /// The visibility timeout. The end of a run waits for so long.
+    /// The visibility timeout. The end of a run waits for this long.
     #[serde(deserialize_with = "number::<_, 1, 300>")]
     pub(crate) visibility_seconds: u64,
-    /// After so many receives, a job moves to a dead-letter queue. With 0, there is none.
+    /// After this many receives, a job moves to a dead-letter queue. With 0, there is none.
     #[serde(deserialize_with = "number::<_, 0, 1_000>")]
     pub(crate) max_receives: u64,
     /// Whether a standard queue can tell the tenants apart.

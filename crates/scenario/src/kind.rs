@@ -40,7 +40,7 @@ macro_rules! kinds {
 // Each row has the name of the kind and its aliases, the engines that support it, and the counters that prove its
 // effect in the simulator: one of them is enough.
 kinds! {
-    /// The process is killed, and restarted at the end; `amount`: several processes are killed within so many
+    /// The process is killed, and restarted at the end; `amount`: several processes are killed within this many
     /// milliseconds, in random order.
     Kill | "crash": both_engines(&["node: crashes"]).amount(millis(0.0, 0.0)),
     /// The machine loses power, and all data that was not synced.

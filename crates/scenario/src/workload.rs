@@ -255,7 +255,7 @@ pub struct Load {
     pub message_bytes: usize,
     /// Whether FIFO queues are high-throughput ones, which can be spread.
     pub high_throughput: bool,
-    /// If set, each FIFO message gets one of so many message groups at random.
+    /// If set, each FIFO message gets one of this many message groups at random.
     #[serde(deserialize_with = "message_groups")]
     pub message_groups: Option<u64>,
     /// Whether the seed of a simulation draws an [application](crate::Application), which replaces all of the above.

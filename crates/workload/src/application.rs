@@ -22,7 +22,7 @@ use crate::topic::text_in_queue;
 
 /// The account that gets and loses permissions.
 pub const GUEST_ACCOUNT: &str = "111111111111";
-/// SDKs make so many attempts by default.
+/// The default number of attempts of the SDKs.
 const ATTEMPTS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The ending of the bodies of published messages.

@@ -48,7 +48,7 @@ pub use worker::Worker;
 use jobs::JobBoard;
 use schedule::{Schedules, micros};
 
-/// A queue is empty if nothing arrives for so long: all visibility timeouts and delays are over by then.
+/// A queue is empty if nothing arrives for this long: all visibility timeouts and delays are over by then.
 pub const QUIET: Duration = Duration::from_secs(8);
 /// Maximum time for receivers to drain their queues, in addition to [`QUIET`].
 pub const DRAIN_TIMEOUT: Duration = Duration::from_mins(2);
@@ -58,7 +58,7 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_mins(2);
 pub enum Phase {
     /// Senders send, and receivers receive.
     Work,
-    /// Receivers continue until nothing has arrived for so long.
+    /// Receivers continue until nothing has arrived for this long.
     Drain {
         /// Time without messages.
         quiet: Duration,
@@ -206,7 +206,7 @@ impl ClientPool {
         Duration::from_secs(queues.map(|it| it.visibility_seconds).max().unwrap_or(0))
     }
 
-    /// A queue is empty if nothing arrives for so long.
+    /// A queue is empty if nothing arrives for this long.
     pub fn quiet_time(&self) -> Duration {
         QUIET.max(self.hidden_for() + Duration::from_secs(3))
     }

@@ -285,7 +285,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             .0
     }
 
-    /// Receives at most so many messages. Returns none if the call fails.
+    /// Receives at most this many messages. Returns none if the call fails.
     pub async fn receive(&mut self, queue: &str, most: usize) -> (CallResult, Vec<Delivery>) {
         let poll = Poll {
             most,

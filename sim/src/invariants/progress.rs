@@ -18,7 +18,7 @@ const FIRST_SETTLING: Duration = Duration::from_secs(1);
 const MILLIS_BETWEEN_LOOKS: u128 = 10;
 /// Logs and work are compared over periods of this length.
 const PERIOD: Duration = Duration::from_secs(2);
-/// The work of a period that no client asks for counts as so many calls: move tasks, expirations, upgrades.
+/// The work of a period that no client asks for counts as this many calls: move tasks, expirations, upgrades.
 const OWN_CALLS: u64 = 10;
 
 /// The entries in all logs and the calls of all clients, until some time.

@@ -29,7 +29,7 @@ const PURGE_WITHIN: Duration = Duration::from_secs(5);
 
 /// A node notes the end of its log in the background, and cannot miss what it has not noted.
 const END_MARKED_WITHIN: Duration = Duration::from_millis(200);
-/// A file is cut so many bytes after the end of its data, which may lack the zeros at the end of a write.
+/// A file is cut this many bytes after the end of its data, which may lack the zeros at the end of a write.
 const INTO_A_WRITE: u64 = 16;
 
 /// A new voter must first keep up with the leader for five seconds, and a leader must hand over.

@@ -17,7 +17,7 @@ use crate::run::spread;
 use crate::run::workload::{self, Task};
 use crate::world::SimRandom;
 
-/// A queue is empty if nothing arrives for so long: all visibility timeouts and delays are over by then.
+/// A queue is empty if nothing arrives for this long: all visibility timeouts and delays are over by then.
 pub(crate) const QUIET: Duration = Duration::from_secs(3);
 
 /// The application of a seed. Policies need signatures.

@@ -274,7 +274,7 @@ struct Run {
     configured_disks: usize,
     /// If the run must make progress.
     progress: Option<Progress>,
-    /// A queue is empty if nothing arrives for so long.
+    /// A queue is empty if nothing arrives for this long.
     quiet: Duration,
     /// If backpressure is checked: when the senders stop.
     backpressure_until: Option<Duration>,

@@ -36,7 +36,7 @@ fn place(cluster: &Cluster, number: usize) -> (String, &ClientHost) {
     (format!("c{}", number + 1), &hosts[number % hosts.len()])
 }
 
-/// The zone of each of so many clients.
+/// The zone of each of this many clients.
 pub(crate) fn homes(cluster: &Cluster, clients: usize) -> BTreeMap<String, String> {
     let places = (0..clients).map(|number| place(cluster, number));
     places

@@ -239,7 +239,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Makes each sync of these hosts take so much longer.
+    /// Makes each sync of these hosts take this much longer.
     pub(super) fn set_sync_delay(&self, hosts: &[HostIndex], delay: Duration) {
         for host in hosts {
             self.disk(*host).set_faults(|faults| faults.delay = delay);

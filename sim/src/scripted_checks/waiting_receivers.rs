@@ -125,7 +125,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     Ok(Vec::new())
 }
 
-/// Lets the leader fail for a second, so long after it has appended its next entry.
+/// Lets the leader fail for a second, this long after it has appended its next entry.
 fn fail_leader(
     operator: &mut Operator,
     (leader, group): (HostIndex, GroupId),

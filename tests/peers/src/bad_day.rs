@@ -53,7 +53,7 @@ pub(crate) struct BadDay {
     restarted_mib: f64,
 }
 
-/// Kills the leader so many times, and then restarts all nodes with so many messages.
+/// Kills the leader this many times, and then restarts all nodes with this many messages.
 pub(crate) async fn run(
     name: String,
     mut broker: impl Broker,

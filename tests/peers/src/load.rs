@@ -67,7 +67,7 @@ pub(crate) struct Measured {
 }
 
 pub(crate) trait Sender: Send + 'static {
-    /// Sends so many messages, and waits for their acknowledgements.
+    /// Sends this many messages, and waits for their acknowledgements.
     fn send(
         &mut self,
         body: Bytes,

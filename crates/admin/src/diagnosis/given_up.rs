@@ -15,7 +15,7 @@ pub struct GivenUp {
     pub damaged: BTreeSet<u64>,
     /// How many entries are known to be given up.
     pub entries: u64,
-    /// At least so many of them are intact.
+    /// At least this many of them are intact.
     pub intact_entries: u64,
     /// The most bodies of earlier messages that one of these nodes lacks.
     pub missing_bodies: u64,

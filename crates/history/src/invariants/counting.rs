@@ -134,7 +134,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
             );
         }
         let needed = receives_of_sources(messages, message, delivered);
-        // It was received so often before it was moved, and now once more.
+        // It was received this often before it was moved, and now once more.
         if needed > 0 && count <= needed {
             report.add(
                 Invariant::DeadLetters,

@@ -32,7 +32,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 
 /// When a message returns to a queue, it has a new id.
 fn check_way(body: &str, message: &Message<'_>, report: &mut Report) {
-    // The first certain sign of the message with each of its ids.
+    // Consecutive deliveries, one certainly after the other, between which the message has left a queue.
     let mut left: Vec<(&Delivered<'_>, &Delivered<'_>)> = Vec::new();
     for pair in message.deliveries.windows(2) {
         let is_other_life = life(&pair[0]) != life(&pair[1]);

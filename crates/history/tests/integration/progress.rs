@@ -20,7 +20,7 @@ fn by_state(settings: &Settings, requests: impl Fn(&mut HistoryBuilder)) -> [Vec
     })
 }
 
-/// This violation from so many states on, in the order of [`by_state`].
+/// This violation from this many states on, in the order of [`by_state`].
 fn from(first: usize, invariant: Invariant) -> [Vec<Invariant>; 4] {
     [0, 1, 2, 3].map(|at| Vec::from_iter((at >= first).then_some(invariant)))
 }

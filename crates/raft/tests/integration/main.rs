@@ -149,7 +149,7 @@ fn wal_options(folder: &Path) -> Options {
     }
 }
 
-/// Starts a node with so many groups, and this data directory.
+/// Starts a node with this many groups, and this data directory.
 async fn start_node(
     groups: u32,
     id: u64,

@@ -7,7 +7,7 @@ use crate::measurements::Gap;
 use crate::parts::{Part, parts};
 use crate::queue_figures::{QUEUE, RECOVERY};
 
-/// So many figures of the queue stand before the column of the expectations.
+/// This many figures of the queue stand before the column of the expectations.
 const FIRST_QUEUE_FIGURES: usize = 10;
 
 impl Sweep {

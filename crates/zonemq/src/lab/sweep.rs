@@ -20,7 +20,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
 use crate::terminal::table;
 
-/// On real processes, so many runs take a night.
+/// A number of runs that would take a night on real processes.
 const MAX_RUNS: usize = 2_000;
 /// All variants are checked, and kept, before the first one runs.
 const MAX_VARIANTS_BYTES: usize = 64 << 20;

@@ -9,7 +9,7 @@ use zonemq_node::MemoryBudget;
 /// If the system tells nothing, the budget limits nothing.
 const UNKNOWN_BYTES: u64 = 1 << 40;
 
-/// The budget of one of so many nodes on this machine. Limits of the process are not shared.
+/// The budget of one of this many nodes on this machine. Limits of the process are not shared.
 pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let shared = [of_cgroups(read), of_machine(read)]

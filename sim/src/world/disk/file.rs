@@ -127,7 +127,7 @@ impl FileState {
         has_changed
     }
 
-    /// Undoes at most so many writes, from the last one to this byte on, except those that were confirmed after this
+    /// Undoes at most this many writes, from the last one to this byte on, except those that were confirmed after this
     /// time. Returns how many of them have changed the file.
     pub(crate) fn drop_writes(&mut self, byte: u64, most: usize, spared_after: Duration) -> usize {
         let old = self.confirmed.partition_point(|it| it.at <= spared_after);

@@ -57,7 +57,7 @@ pub(crate) struct DiskFaults {
     pub(crate) is_full: bool,
     /// Nothing begins until this is over.
     pub(crate) is_stalled: bool,
-    /// Each operation takes so much longer.
+    /// Each operation takes this much longer.
     pub(crate) delay: Duration,
     /// The most that all files together can write. A sync waits for the writes before it.
     pub(crate) bytes_per_second: Option<NonZero<u64>>,
@@ -247,7 +247,7 @@ impl SimDisk {
         change(&mut self.locked().faults);
     }
 
-    /// Leaves so many bytes of space from now on, or space without end.
+    /// Leaves this many bytes of space from now on, or space without end.
     pub(crate) fn leave(&self, bytes: Option<u64>) {
         let mut state = self.locked();
         state.size = bytes.map(|bytes| state.used() + bytes);
@@ -352,7 +352,7 @@ fn write_failure(faults: &DiskFaults) -> Option<(&'static str, io::Error)> {
 }
 
 impl SimDisk {
-    /// A full disk takes no new file and lets none grow by so many bytes; what is there can be written over.
+    /// A full disk takes no new file and lets none grow by this many bytes; what is there can be written over.
     fn find_space(&self, state: &DiskState, bytes: u64) -> io::Result<()> {
         if state.free() > bytes {
             return Ok(());

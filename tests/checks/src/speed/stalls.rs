@@ -128,7 +128,7 @@ pub(super) async fn create_many(api: &Arc<Api>, queues: u64) {
     .await;
 }
 
-/// Sends so many messages in batches.
+/// Sends this many messages in batches.
 async fn fill(api: &Arc<Api>, queue: &str, messages: u64, groups: Groups) {
     let (api, url) = (api.clone(), url(api, queue));
     share_out(messages, BATCH, move |first| {

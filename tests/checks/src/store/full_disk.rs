@@ -35,7 +35,7 @@ pub struct FullDiskArgs {
 const NODES: u64 = 3;
 const SENDERS: usize = 16;
 const DELETES: u64 = 500;
-/// The disk is full when no send was accepted for so long.
+/// The disk is full when no send was accepted for this long.
 const REFUSED_FOR: Duration = Duration::from_secs(5);
 /// Segments of the log have this size.
 const SEGMENT_BYTES: u64 = 16 << 20;

@@ -22,7 +22,7 @@ const CONNECTIONS: usize = 24;
 pub const BATCH: u64 = 10;
 /// Before the next try of a client whose node is down.
 pub const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
-/// A load without any progress for so long is stuck.
+/// A load without any progress for this long is stuck.
 const STUCK_AFTER: Duration = Duration::from_mins(2);
 
 /// A queue with its clients and its ledger.
@@ -91,7 +91,7 @@ impl Load {
         self.drain_some(u64::MAX).await
     }
 
-    /// Receives and deletes until so many messages are deleted, or the queue is empty.
+    /// Receives and deletes until this many messages are deleted, or the queue is empty.
     pub async fn drain_some(&self, messages: u64) -> Drained {
         let start = Instant::now();
         let bar = bar("drain", messages.min(self.ledger.counts().backlog()));
@@ -272,7 +272,7 @@ pub fn in_words<E: ProvideErrorMetadata + std::error::Error + 'static>(
     }
 }
 
-/// A progress bar for so many messages.
+/// A progress bar for this many messages.
 pub fn bar(name: &str, messages: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg:>8} {bar:40} {human_pos} of {human_len} {eta}");
     let bar = ProgressBar::new(messages).with_message(name.to_owned());

@@ -25,7 +25,7 @@ pub(crate) fn spreading_rule(spreading: Spreading, is_large: bool) -> &'static s
     }
 }
 
-/// The advice for a cluster with so many nodes and no queue groups, if it needs any.
+/// The advice for a cluster with this many nodes and no queue groups, if it needs any.
 pub(crate) fn unused_nodes(nodes: usize) -> Option<&'static str> {
     (nodes >= LARGE_NODES).then_some(
         "Every node stores every message, so more nodes add no capacity. `zonemq scale` changes that.",

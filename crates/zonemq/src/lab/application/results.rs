@@ -20,7 +20,7 @@ use crate::lab::run::{DEFAULT_SEED, results};
 use crate::terminal::output::print_line;
 use crate::testing::with::WithArgs;
 
-/// Measures all requests of a command that took so long.
+/// Measures all requests of a command that took this long.
 pub(super) fn timeline(
     args: &WithArgs,
     test_cluster: &TestCluster,

@@ -15,7 +15,7 @@ use super::leftovers::QueueCount;
 
 /// Later requests are not measured. Each of these takes about a kilobyte.
 pub(super) const MAX_MEASURED: usize = 500_000;
-/// A command that waits for a send is taken to miss at most one other in so many microseconds.
+/// A command that waits for a send is taken to miss at most one other in this many microseconds.
 const MIN_PACE: u64 = 1_000;
 /// The command is outside of all zones.
 const ZONE: &str = "app";

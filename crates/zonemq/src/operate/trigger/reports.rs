@@ -13,7 +13,7 @@ use zonemq_trigger::{Notice, one_line};
 
 use crate::http::Client;
 
-/// Without news, the states are posted so often. Nodes forget them after three such times.
+/// The interval at which unchanged states are posted. Nodes forget a state after three intervals.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// News within this time share a post.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -13,7 +13,7 @@ use super::contents::{Contents, Queue, Subscriber, is_fifo};
 const QUEUE_PREFIX: &str = "function-";
 /// That of Lambda. With the prefix, it fits into the name of a queue.
 const MAX_NAME_BYTES: usize = 64;
-/// The messages of a topic stay hidden for so many seconds after the timeout, in which their retry is scheduled.
+/// The messages of a topic stay hidden for this many seconds after the timeout, in which their retry is scheduled.
 const VISIBILITY_MARGIN: u64 = 30;
 
 /// The functions by their names.

@@ -21,7 +21,7 @@ use crate::failure::Failure;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::shell_word;
 
-/// A behaviour is blamed after so many failures that alternate with passes of plain runs.
+/// A behaviour is blamed after this many failures that alternate with passes of plain runs.
 const FAILURES: usize = 3;
 /// A command that waits for a lost message never ends. It gets this many times the time of the plain run, and a minute.
 const TIME_FACTOR: u32 = 10;

@@ -139,7 +139,7 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
     OneRun,
-    /// So many runs with the behaviour have failed, and those without it before, between and after them have passed.
+    /// This many runs with the behaviour have failed, and those without it before, between and after them have passed.
     Repeated(usize),
 }
 
