@@ -151,7 +151,7 @@ pub(crate) struct ExploreArgs {
 /// The Raft groups of a cluster.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct GroupsArgs {
-    /// Divide queues and topics among so many Raft groups
+    /// Divide queues and topics among this many Raft groups
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=64))]
     pub(crate) queue_groups: Option<u32>,
     /// Spread each queue over them at a random moment. FIFO queues become high-throughput ones

@@ -2,6 +2,7 @@
 //! contended by the progress display.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -9,7 +10,7 @@ use hdrhistogram::Histogram;
 use crate::connection::CallError;
 
 /// The range of histograms in microseconds: much longer than any request takes.
-const HISTOGRAM_MICROS: (u64, u64) = (1, 600_000_000);
+const HISTOGRAM_MICROS: RangeInclusive<u64> = 1..=600_000_000;
 const HISTOGRAM_DIGITS: u8 = 3;
 /// Maximum number of complete intervals in a timeline.
 const MAX_INTERVALS: u32 = 600;
@@ -161,7 +162,7 @@ impl Tally {
 }
 
 fn histogram() -> Histogram<u64> {
-    let (low, high) = HISTOGRAM_MICROS;
+    let (low, high) = HISTOGRAM_MICROS.into_inner();
     // The bounds are valid constants.
     Histogram::new_with_bounds(low, high, HISTOGRAM_DIGITS).expect("bounds of a histogram")
 }

@@ -1,5 +1,7 @@
 //! The limits of SQS, from AWS's quota pages and API model. See the README.
 
+use std::ops::RangeInclusive;
+
 /// Maximum size of a message, and of all messages of a batch together. Counts bodies, and names, types and values of
 /// message attributes.
 pub(crate) const MESSAGE_BYTES: usize = 1_048_576;
@@ -30,7 +32,7 @@ pub(crate) const POLICY_ACTIONS: usize = 7;
 pub(crate) const POLICY_CONDITIONS: usize = 10;
 pub(crate) const POLICY_PRINCIPALS: usize = 50;
 pub(crate) const PERMISSION_LABEL_CHARACTERS: usize = 80;
-pub(crate) const KMS_DATA_KEY_REUSE_SECONDS: (u32, u32) = (60, 86_400);
+pub(crate) const KMS_DATA_KEY_REUSE_SECONDS: RangeInclusive<u32> = 60..=86_400;
 pub(crate) const MAX_RECEIVE_COUNT: u32 = 1000;
 pub(crate) const REDRIVE_SOURCE_QUEUES: usize = 10;
 pub(crate) const MOVED_MESSAGES_PER_SECOND: u32 = 500;

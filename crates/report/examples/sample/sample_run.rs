@@ -25,7 +25,7 @@ const END: u64 = 30 * SECOND;
 const CRASH: u64 = 9_400 * MILLISECOND;
 const ELECTED: u64 = CRASH + 1_180 * MILLISECOND;
 const RESTART: u64 = 16 * SECOND;
-const SLOW: (u64, u64) = (20 * SECOND, 23_500 * MILLISECOND);
+const SLOW: std::ops::Range<u64> = 20 * SECOND..23_500 * MILLISECOND;
 
 /// The run.
 pub(crate) fn leader_kill(size: Size) -> Timeline {
@@ -182,8 +182,8 @@ fn faults() -> Vec<Fault> {
             kind: "slow-link".to_owned(),
             words: format!("Everything between n2 and n3 takes 80 ms longer. {HOSTILE}"),
             nodes: vec![1, 2],
-            from: SLOW.0,
-            to: SLOW.1,
+            from: SLOW.start,
+            to: SLOW.end,
         },
         Fault {
             number: 3,
@@ -222,7 +222,7 @@ fn progress() -> Vec<Progress> {
                 continue;
             }
             let lag = u64::from(node != 0) * 4
-                + if node == 2 && (SLOW.0..SLOW.1).contains(&at) {
+                + if node == 2 && SLOW.contains(&at) {
                     260
                 } else {
                     0
@@ -276,7 +276,7 @@ fn rpcs_of(number: u64) -> Vec<Rpc> {
         if is_down(from, sent) {
             continue;
         }
-        let slow = from + to == 3 && (SLOW.0..SLOW.1).contains(&sent);
+        let slow = from + to == 3 && SLOW.contains(&sent);
         let there = sent + 700 + dice.below(900) + if slow { 80 * MILLISECOND } else { 0 };
         let received = (!is_down(to, there) && dice.below(40) != 0).then_some(there);
         rpcs.push(Rpc {

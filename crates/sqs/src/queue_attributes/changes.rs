@@ -163,7 +163,7 @@ impl Setting<'_> {
                 changes.kms_master_key_id = Some(self.or_nothing(|id| Ok(id.to_owned()))?);
             }
             QueueAttribute::KmsDataKeyReusePeriodSeconds => {
-                let (least, most) = limits::KMS_DATA_KEY_REUSE_SECONDS;
+                let (least, most) = limits::KMS_DATA_KEY_REUSE_SECONDS.into_inner();
                 changes.kms_data_key_reuse_period = Some(self.seconds(least, most)?);
             }
             QueueAttribute::SqsManagedSseEnabled => {
