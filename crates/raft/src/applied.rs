@@ -12,13 +12,13 @@ use zonemq_queue::state::hash::StableHasher;
 use crate::codec;
 use crate::types::{LogId, SnapshotMeta, StoredMembership};
 
-/// What applying one entry has done.
+/// The events that resulted from applying one entry.
 #[derive(Debug)]
 pub struct EntryEvents {
-    /// In their order.
+    /// The events, in the order in which they happened.
     pub events: Vec<Event>,
-    /// Whether this replica has proposed the entry since its start. That holds for at most one, however often logs are
-    /// applied again.
+    /// Whether this process has proposed the entry. That is true on at most one replica, and only once, even if logs
+    /// are replayed.
     pub is_proposed_here: bool,
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn applied_index(applied: &Applied) -> Option<u64> {
     applied.last_applied.map(|last| last.index)
 }
 
-/// The applied state, if this is its last entry. A clone is cheap: pages of messages are copied on write.
+/// The applied state, if `index` is its last applied entry. A clone is cheap: pages of messages are copied on write.
 pub(crate) fn state_at(applied: &Applied, index: u64) -> Option<State> {
     let applied = applied.read();
     (applied.last_applied?.index == index).then(|| applied.state.clone())

@@ -51,7 +51,7 @@ impl Background {
 /// tasks have ended.
 #[derive(Clone, Debug)]
 pub(crate) struct Worker {
-    // Without a limit of its own: a group starts one task, or one for each snapshot file that it opens.
+    // Unbounded, because tasks are few: a group starts one, or one for each snapshot that it takes or opens.
     tasks: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
 }
 
@@ -79,12 +79,13 @@ impl Worker {
     }
 }
 
-/// Limits the rate of tasks that pause after each portion of their work. Clones share the limit.
+/// A rate limit for tasks that pause after each portion of their work. Their pauses never overlap, so many tasks
+/// together work no faster than one. Clones share the limit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pace(Arc<Mutex<()>>);
 
 impl Pace {
-    /// Pauses for this long, after all earlier pauses have ended.
+    /// Pauses for `time`, after the pauses of all earlier callers have ended.
     pub(crate) async fn pause(&self, time: Duration) {
         let _turn = self.0.lock().await;
         sleep(time).await;

@@ -1,4 +1,5 @@
-//! Finds out the queue time after a start. The log only has the stamp of the last entry, which may be old.
+//! Finds out the [queue time](crate::clock::queue_time) after a start. The log only has the time of its last entry (its
+//! *stamp*), which may be old.
 //!
 //! Peers that kept running know the time. A peer that has not heard the last leader may be ahead of that leader's
 //! stamps, so it subtracts the possible difference. If all nodes were restarted, none of them knows the time: the
@@ -36,17 +37,18 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{NodeId, Payload};
 
-/// A peer that does not answer in this time counts as not asked.
+/// How long to wait for a peer's time. Later answers are ignored.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(200);
-/// Clients wait for a leader that does not know the time, so a leader asks more often.
+/// The pause between a leader's attempts to find out the time. It is short, because clients wait meanwhile.
 const LEADER_PAUSE: Duration = Duration::from_millis(20);
 const FOLLOWER_PAUSE: Duration = Duration::from_secs(1);
-/// On slow links a majority may follow this leader and still answer too late. After this time, the answers that did
-/// arrive are enough.
+/// How long a leader waits for the times of a majority. On slow links, its followers may always answer too late, so
+/// after this time the answers that did arrive are enough.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
-/// How often the lag is compared with its note, because the wall clock may be set at any time.
+/// How often the lag behind the wall clock is compared with the stored one, because the wall clock may be set at any
+/// time.
 const NOTE_PAUSE: Duration = Duration::from_secs(1);
-/// The pause before a new leader is asked again, which may not know the time yet.
+/// The pause before a follower asks a new leader again, which may not have known the time yet.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// Finds out the queue time of one group.
@@ -126,6 +128,7 @@ impl ClockSync {
             let samples = self.ask(term).await;
             let is_enough = || {
                 let others = self.membership.others().len();
+                // The samples include this node's own.
                 let is_majority = samples.len() > others.div_ceil(2);
                 let is_slow = |since: Instant| since.elapsed() > SLOW_AFTER;
                 is_majority || (led_since.is_some_and(is_slow) && self.is_followed())
@@ -151,8 +154,9 @@ impl ClockSync {
         }
     }
 
-    /// The time with which this leader continues; `None` if it must try again. No node learns of a corrected time before
-    /// its entry is committed, so no later leader can use that time without the entry.
+    /// The time with which this leader continues after a restart of all nodes, or `None` if it must try again. No node
+    /// learns of a corrected time before its entry is committed, so no later leader can use that time without the
+    /// entry.
     async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
         let (by_walls, began) = (agreed(samples), Instant::now());
         let is_far_behind = |time| by_walls.millis_since(time) > millis(MAX_CLOCK_OFFSET);
@@ -164,7 +168,7 @@ impl ClockSync {
         } else if !self.is_followed() {
             return None;
         }
-        // The notes may be older than the last correction.
+        // The stored lags may be older than the last correction, so never go back behind the latest stamp.
         let (lagging, rules) = applied::read(&self.applied, |state| {
             (lagging.max(state.latest_stamp()), state.cluster().rules)
         });
@@ -243,7 +247,7 @@ impl ClockSync {
     }
 }
 
-/// The entry that sets the queue time to `stamp` by skipping so many milliseconds.
+/// The entry that sets the queue time to `stamp`, and tells the state machine that `millis` milliseconds were skipped.
 fn correction(stamp: Millis, millis: u64) -> Payload {
     let request = Request {
         // No two corrections have the same stamp.
@@ -271,10 +275,10 @@ pub(crate) struct TimeRequest {
     term: u64,
 }
 
-/// Follows a [`TimeRequest`] that asks for [`TimeDetails`] as well.
+/// The byte after a [`TimeRequest`] that asks for [`TimeDetails`] as well.
 pub(crate) const WITH_DETAILS: u8 = 1;
 
-/// Follows a [`TimeReply`] on request.
+/// The details that follow a [`TimeReply`] if the request has asked for them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TimeDetails {
     /// The term in which the node leads, once it has applied the stamps of all earlier leaders.
@@ -318,7 +322,8 @@ pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> Vec<u8> {
 fn heard_term(time: &QueueTime, raft: &Raft) -> u64 {
     let applied = raft.metrics().borrow_watched().last_applied;
     let heard = applied.map_or(0, |last| last.leader_id.term);
-    // The first entry of a term has no stamp. The time still goes back with the first one that has, if that is waiting.
+    // The first entry of a term has no stamp. While further entries wait to be applied, the time may still go back
+    // with them.
     let is_waiting = raft.data_metrics().borrow_watched().last_log > applied;
     if is_waiting {
         heard.min(time.term())
@@ -348,8 +353,8 @@ fn known(samples: &[ClockSample]) -> Option<Millis> {
     samples.iter().filter_map(|heard| heard.reply.queues).min()
 }
 
-/// The median of the wall clocks. It is exact only to the round trip of the answers; within that range this node's own
-/// clock, the last one, counts.
+/// The median of the nodes' wall clocks. It is exact only to the round trips of the answers. Within that range, this
+/// node's own clock (the last sample) is used.
 fn agreed(samples: &[ClockSample]) -> Millis {
     let earliest = median(samples.iter().map(|heard| heard.reply.wall));
     let latest = median(

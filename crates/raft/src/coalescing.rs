@@ -6,13 +6,13 @@
 
 use tokio::task::yield_now;
 
-/// Stop after this many polls in a row that found nothing. One is not enough: a client whose response is being sent
-/// needs a few polls until its next request arrives.
+/// Waiting ends after this many polls in a row that found nothing. One is not enough: a client whose response is being
+/// sent needs a few polls until its next request arrives.
 const QUIET_POLLS: u32 = 4;
-/// Stop after this many polls in any case.
+/// The most polls before waiting ends, however much keeps arriving.
 const MAX_POLLS: u32 = 50;
 
-/// What a poll has added.
+/// The result of one poll: whether it has added requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Added {
     Some,

@@ -25,7 +25,7 @@ fn format() -> impl bincode::config::Config {
     bincode::config::standard().with_limit::<MAX_ENCODED_BYTES>()
 }
 
-/// Most values fit, so the buffer need not grow.
+/// The initial capacity of a buffer. Most encoded values fit into it.
 const USUAL_BYTES: usize = 256;
 
 /// Encodes a value of one of our types.
@@ -47,7 +47,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     decode_borrowed(bytes)
 }
 
-/// The same for a value that borrows from `bytes`.
+/// Like [`decode`], for a value that borrows from `bytes`.
 pub(crate) fn decode_borrowed<'b, T: Deserialize<'b>>(bytes: &'b [u8]) -> Result<T, DecodeError> {
     let (value, used) = bincode::serde::borrow_decode_from_slice(bytes, format())?;
     if used < bytes.len() {

@@ -5,6 +5,10 @@
 //! log grows. A disk time is durable on the node's own disk before it is sent, and on the peer's disk before the peer
 //! answers. A node that does not remember a disk time which a peer knows has lost everything that it stored since.
 //! [`DiskTimes::next_unstored`] is the one exception.
+//!
+//! Nodes tell each other in their greetings which disk time they last received. If n1 has reported 100 and then 110 to
+//! n2, and is reset to a copy from between the two, n2 greets it with 110, which n1 does not remember. A node's record
+//! of these times is its *notes*, which it keeps in its log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -27,12 +31,12 @@ use crate::types::NodeId;
 /// Milliseconds since the Unix epoch, but always later than all earlier disk times, even if the clock jumps back.
 pub(crate) type DiskTime = u64;
 
-/// The disk times that were reported to a peer.
+/// The disk times that were reported to one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct ReportedTime {
-    /// The peer has confirmed this one.
+    /// The latest disk time that the peer has confirmed.
     confirmed: DiskTime,
-    /// The peer may have received this one. No later one is sent before it is confirmed.
+    /// The latest disk time that the peer may have received. No later one is sent before it is confirmed.
     latest: DiskTime,
 }
 
@@ -50,7 +54,7 @@ impl ReportedTime {
     }
 }
 
-/// The stored notes.
+/// The disk times that this node has sent and received, as they are stored in its log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Notes {
     /// Reports before this time no longer count, because the node has recovered from its loss since.
@@ -82,7 +86,7 @@ impl Notes {
 pub struct ReportedDiskTimestamps(Notes);
 
 impl ReportedDiskTimestamps {
-    /// Whether this peer would notice if the disk went back to this moment from a later one.
+    /// Whether `peer` would notice if the disk was reset from the state `later` to this one.
     pub fn differs_for(&self, peer: NodeId, later: &ReportedDiskTimestamps) -> bool {
         // No peer has received the time of a recovery.
         later.0.sent(peer).confirmed > self.0.sent(peer).latest.max(later.0.recovered_at)
@@ -113,7 +117,8 @@ struct Shared {
     store: tokio::sync::Mutex<Option<Store>>,
     /// The latest disk time that a peer knows and this node does not remember; 0 if there is none.
     forgotten: AtomicU64,
-    /// For each group: whether it has yet to note which entries it has lost by that. Locked while `forgotten` changes.
+    /// For each group: whether it has yet to record which entries it has lost in the rollback. Locked while `forgotten`
+    /// changes.
     affected: Mutex<BTreeMap<GroupId, bool>>,
     /// Notifies of changes of `forgotten` and `affected`.
     news: watch::Sender<()>,
@@ -124,7 +129,8 @@ struct Shared {
 }
 
 impl DiskTimes {
-    /// Loads the notes from the log of these groups. If the log has lost unknown writes, they all count as rolled back.
+    /// Loads the notes from the log, and registers `groups`. If the log has lost unknown writes, all groups count as
+    /// rolled back.
     pub(crate) async fn load<W: World>(
         &self,
         world: &W,
@@ -133,7 +139,7 @@ impl DiskTimes {
     ) -> Result<(), DecodeError> {
         let is_lost = wal.had_unknown_loss();
         *self.0.affected.lock() = groups.iter().map(|group| (*group, is_lost)).collect();
-        // The earliest disk time, since no peer has named one.
+        // No peer has named a forgotten disk time, so use 1, the earliest that marks a rollback.
         self.0.forgotten.fetch_max(is_lost.into(), Ordering::SeqCst);
         *self.notes() = NodeNote::DiskTimes.load(wal)?;
         let clock = world.clock().clone();
@@ -207,7 +213,8 @@ impl DiskTimes {
         self.is_rolled_back() && self.0.affected.lock().get(&group) != Some(&false)
     }
 
-    /// Waits until a rollback of this group is detected and `is_news` is true.
+    /// Waits until a rollback of this group is detected and `is_news` is true. `is_news` is checked again at each
+    /// change of a rollback.
     pub(crate) async fn until_rolled_back(&self, group: GroupId, is_news: impl Fn() -> bool) {
         let mut news = self.0.news.subscribe();
         while !(self.is_rolled_back_for(group) && is_news()) {
@@ -216,7 +223,7 @@ impl DiskTimes {
         }
     }
 
-    /// The least time by which the disk was rolled back.
+    /// A lower bound for the time by which the disk was rolled back.
     pub(crate) fn rolled_back_by(&self) -> Duration {
         let forgotten = self.0.forgotten.load(Ordering::SeqCst);
         let notes = self.notes();
@@ -311,9 +318,10 @@ impl DiskTimes {
         Ok(latest)
     }
 
-    /// The next disk time while some groups have recovered from a rollback and others have not. The former acknowledge
-    /// entries, so the peers must reject the previous disk. For the latter, they must still reject this disk after a
-    /// restart. A time that neither disk has stored does both.
+    /// The next disk time while some groups have recovered from a rollback and others have not, and otherwise `None`.
+    /// The recovered groups acknowledge entries again, so the peers must be able to detect a return to the previous
+    /// disk. For the other groups, they must still detect the rollback of this disk after a restart. A time that
+    /// neither disk has stored does both.
     pub(crate) async fn next_unstored(&self) -> Option<DiskTime> {
         let now = (self.0.store.lock().await.as_ref()?.now)();
         let mut notes = self.notes();
@@ -364,7 +372,8 @@ impl DiskTimes {
     }
 }
 
-/// The notes for a node that an operator starts on the data of another one. Peers know disk times of both.
+/// Fresh notes for a node that an operator starts on the data of another one. Peers know disk times of both nodes, and
+/// none of those may count as a rollback.
 pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
     let notes = Notes {
         recovered_at: world.clock().now_millis(),
@@ -376,7 +385,7 @@ pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
 /// When a disk time was last reported to a peer.
 #[derive(Debug)]
 pub(crate) struct LastReport {
-    /// How many entries this process had written at that moment.
+    /// The number of entries that this process had written to its log at the time of the report.
     pub(crate) entries: u64,
     pub(crate) at: Instant,
 }

@@ -54,7 +54,7 @@ use crate::types::NodeId;
 /// Why a group does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum GroupError {
-    /// The disk has failed to read or write. That may pass.
+    /// The disk has failed to read or write. The failure may be temporary.
     #[error(transparent)]
     Disk(Box<dyn std::error::Error + Send + Sync>),
     /// The stored data cannot be used.
@@ -85,7 +85,7 @@ impl From<StoreError> for GroupError {
 /// Why a group has ended, so that the node must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopReason {
-    /// The cluster uses rules that this build does not know.
+    /// The cluster uses a rules version that this build does not know.
     UnsupportedRules(UnsupportedRules),
     /// Raft could not read or write its data, or the state differs from that of the other nodes.
     Failed(String),
@@ -109,7 +109,7 @@ pub struct Group {
     consistency_check: ConsistencyCheck,
     /// Locked while the group is [restarted from this replica](Group::continue_alone).
     pub(crate) recovering: tokio::sync::Mutex<()>,
-    /// The term in which this node has last begun to transfer its leadership, and when.
+    /// The latest term in which this node has begun to transfer its leadership, and when it began.
     pub(crate) transfer: watch::Sender<Option<(u64, Instant)>>,
     stopped_by: Arc<OnceLock<UnsupportedRules>>,
     scrubbed: Arc<ScrubStats>,
@@ -287,7 +287,7 @@ impl Group {
         &self.raft
     }
 
-    /// The queue time.
+    /// The group's queue time: the clock of its state machine.
     pub fn time(&self) -> &QueueTime {
         &self.time
     }
@@ -322,7 +322,7 @@ impl Group {
         self.propose_with(request, Vec::new())
     }
 
-    /// The same with further requests, which are executed at the end of the same log entry.
+    /// Like [`propose`](Self::propose), with further requests that are executed at the end of the same log entry.
     pub async fn propose_with(
         &self,
         request: Box<Request>,
@@ -414,12 +414,13 @@ impl Group {
         self.host.lacks_space.store(is_so, Relaxed);
     }
 
-    /// Keeps at most so many bytes of durable entries in memory. Returns how many more bytes wait for the disk.
+    /// Keeps at most `bytes` of log entries in memory, as far as they are durable. Returns the excess that still waits
+    /// for the disk.
     pub fn limit_log_cache(&self, bytes: usize) -> usize {
         self.service.log.limit_tail(bytes)
     }
 
-    /// Statistics of the scrub.
+    /// Statistics of the scrub, which regularly reads and checks all stored data.
     pub fn scrubbed(&self) -> &ScrubStats {
         &self.scrubbed
     }
@@ -455,8 +456,8 @@ impl Group {
     }
 }
 
-/// Not an `async fn`, whose code would be generated in each crate that awaits it: openraft's core is compiled here,
-/// once.
+/// Starts openraft. This is not an `async fn`, whose code would be generated in each crate that awaits it: openraft's
+/// core is compiled here, once.
 fn start_raft(
     config: &GroupConfig,
     network: PeerNetwork,

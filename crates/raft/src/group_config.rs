@@ -18,18 +18,19 @@ pub struct GroupConfig {
     /// The members as far as they are known before the log is read, including this node. In a new group all of them
     /// vote.
     pub voters: BTreeSet<NodeId>,
-    /// Bootstrap a new group if no node has data. One node of a new group is started with this.
+    /// Whether this node bootstraps a new group if no node has data. One node of a new group is started with this.
     pub bootstrap: bool,
     pub snapshots: PathBuf,
     /// The pause between two scrubs, which read and check everything that is stored.
     pub scrub_pause: Duration,
-    /// The states of all replicas are compared every so many entries.
+    /// The number of entries between two comparisons of the replicas' states.
     pub compare_every: u64,
-    /// The newest rules that this build knows.
+    /// The newest rules version that this build knows.
     pub knows: RulesVersion,
     /// How long callers wait for a reply. Sends that would take much of it because of the load are refused.
     pub request_timeout: Duration,
-    /// Sends are also refused if so many bytes of requests wait before them.
+    /// The most bytes of waiting requests that may be ahead of a send. Beyond that, it is refused whatever the
+    /// throughput.
     pub backlog_bytes: usize,
     /// Counts the bytes that were read while the group is opened.
     pub progress: Progress,

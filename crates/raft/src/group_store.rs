@@ -98,7 +98,8 @@ impl GroupStore {
             knows,
         );
         if group == GroupId::CLUSTER {
-            // The id is in the snapshot, which may have to be fetched.
+            // The cluster id is in the snapshot, which may have to be fetched first. Until then, the node greets as an
+            // empty one.
             peers.me.cluster_id.set_empty();
         }
         let (latest, applied) =
@@ -106,7 +107,7 @@ impl GroupStore {
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
-        // The repair would hide that bug.
+        // The repair would hide the injected bug.
         if recovered.lost.is_some() && !is_injected(Bug::SyncErrorIgnored) {
             let repairing = repair_entries(world, host, group, &mut recovered, &applied, snapshots);
             log = Box::pin(repairing).await?;
@@ -173,7 +174,7 @@ impl GroupStore {
     }
 }
 
-/// Closes the gaps of a damaged log as far as possible, and returns the result.
+/// Closes the gaps of a damaged log as far as possible, and returns the repaired log.
 async fn repair_entries<W: World>(
     world: &W,
     host: &Host,

@@ -1,4 +1,4 @@
-//! What all Raft groups of a node share: the log, the schedule of its snapshots, the connections to the peers,
+//! The parts that all Raft groups of a node share: the log, the schedule of snapshots, the connections to the peers,
 //! heartbeats, and the background threads.
 
 use std::io;
@@ -23,7 +23,7 @@ use crate::transport::peers::Peers;
 /// Why the groups of a node cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
-    /// The node's own note in the log is not valid.
+    /// A record that the node keeps about itself in the log cannot be decoded.
     #[error("a record in the log cannot be decoded: {0}")]
     Log(#[from] DecodeError),
     /// The system refuses another thread.
@@ -40,7 +40,7 @@ pub struct Host {
     pub(crate) heartbeats: NodeHeartbeats,
     pub(crate) lag_notes: LagNotes,
     pub(crate) served: ServedGroups,
-    /// Whether the disk of this node or of a peer is full.
+    /// Whether space is short: a disk of this node or of a peer is full, or a follower is paused.
     pub(crate) lacks_space: Arc<AtomicBool>,
     pub(crate) kept_files: Arc<KeptFiles>,
     scheduled: mpsc::UnboundedSender<Scheduled>,
@@ -48,8 +48,8 @@ pub struct Host {
 }
 
 impl Host {
-    /// Prepares a node whose disk has data of these groups. They must be [started](crate::Group::start), and others can
-    /// be at any time.
+    /// Prepares a node whose disk has data of `groups`. The caller must [start](crate::Group::start) each of them, and
+    /// may start other groups at any time.
     ///
     /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last ones, or by twice their size if
     /// that is more. Under full load the log may grow to four times as much.

@@ -2,6 +2,10 @@
 //!
 //! A request that comes from another process has a lease. It holds the latest time, on the monotonic clock of this node,
 //! at which the process that answers the client is known to have waited for the reply. No wall clock is involved.
+//!
+//! Each such piece of evidence is a [`Grant`]. Within 0.5 s of it, plus two round trips for each hop, the request goes
+//! on. After that, it waits for a renewal before its next step. Four seconds after the last grant, it is dropped even
+//! if it already waits for its log entry. With one hop of 50 ms, a grant is valid for 0.6 s.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,17 +16,17 @@ use tokio::time::{Instant, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
 
 tokio::task_local! {
-    /// It applies to all that a request causes, so no path to a log can leave it out.
+    /// The lease of the running request. It is task-local, so that no path to a log can leave it out.
     static CURRENT: Option<Lease>;
 }
 
 /// Evidence that a request is still wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// The caller still waited at this time.
+    /// The time at which the caller is known to have still waited.
     pub at: Instant,
-    /// For so long after that, the request goes on without waiting for a renewal. It grows with the round trips on its
-    /// way, and counts up to [`Lease::LIMIT`].
+    /// How long after `at` the request goes on without waiting for a renewal. It grows with the round trips on the
+    /// request's path, up to [`Lease::LIMIT`].
     pub valid_for: Duration,
 }
 
@@ -35,7 +39,8 @@ impl Grant {
         }
     }
 
-    /// The same on the other side of a link. One round trip is for its way, and one for that of the next grant.
+    /// This grant as it counts on the other side of a link: valid for two more round trips, one for its own way and one
+    /// for that of the next grant.
     #[must_use]
     pub fn across(self, round_trip: Duration) -> Grant {
         Grant {
@@ -63,7 +68,8 @@ struct Shared {
 impl Lease {
     /// No request is proposed later than this after its last grant.
     pub const LIMIT: Duration = Duration::from_secs(4);
-    /// On fast links, a lease is invalid before the regional router has left a silent node.
+    /// How long a grant is valid before any round trip is added. On fast links, it ends before the regional router
+    /// gives up a silent node.
     const SHORTEST: Duration = Duration::from_millis(500);
 
     /// Runs a request under its lease. Tasks that it spawns have none.
@@ -97,7 +103,7 @@ impl Lease {
         }
     }
 
-    /// Ignores a grant that is older than the last one.
+    /// Stores a grant, unless it is older than the last one, and wakes the requests that wait for it.
     pub fn renew(&self, grant: Grant) {
         let mut known = self.0.grant.lock();
         if known.is_none_or(|it| it.at <= grant.at) {
@@ -117,19 +123,21 @@ impl Lease {
             .is_some_and(|it| it.at.elapsed() < it.valid_for.min(Lease::LIMIT))
     }
 
-    /// Whether even a request that waits for its entry already must be dropped.
+    /// Whether the last grant is [`LIMIT`](Self::LIMIT) old, so that even a request that already waits for its entry
+    /// must be dropped.
     pub(crate) fn has_expired(&self) -> bool {
         self.grant()
             .is_none_or(|it| it.at.elapsed() >= Lease::LIMIT)
     }
 
-    /// Whether it has a clone, which a running request may hold.
+    /// Whether this lease has a clone, which a running request may hold.
     pub fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
     }
 }
 
-/// A lower bound for the monotonic clock of another process: a reading has aged on its way.
+/// A lower bound for the monotonic clock of another process. It is only a bound, because each reading has aged on its
+/// way here.
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteClock {
     millis: u64,
@@ -137,7 +145,7 @@ pub struct RemoteClock {
 }
 
 impl RemoteClock {
-    /// From a reading that has just arrived.
+    /// Starts from a reading, in milliseconds, that has just arrived.
     pub fn new(millis: u64) -> RemoteClock {
         RemoteClock {
             millis,
@@ -145,12 +153,13 @@ impl RemoteClock {
         }
     }
 
-    /// Whether it needs a new reading, because the bound has fallen behind by a noticeable part of a lease.
+    /// Whether a new reading is needed, because the bound has fallen behind by a noticeable part of a lease.
     pub(crate) fn is_stale(self) -> bool {
         self.read_at.elapsed() > Duration::from_mins(1)
     }
 
-    /// What it shows now at least, if it is at most 0.1 % slower than the clock of this process.
+    /// The least that the other clock shows now, assuming that it is at most 0.1 % slower than the clock of this
+    /// process.
     pub fn millis(self) -> u64 {
         let since = crate::timing::millis(self.read_at.elapsed());
         self.millis.saturating_add(since - since / 1_000)

@@ -10,7 +10,7 @@
 #[cfg(test)]
 mod test_node;
 
-// What callers do with a running group, or with its files.
+// Operations on a running group, or on its files.
 pub mod backup;
 mod membership;
 mod recovery;
@@ -18,7 +18,7 @@ mod teaching;
 
 mod inspection;
 
-// Assembly.
+// Assembly of a group and of a node.
 mod group;
 mod peer_server;
 
@@ -26,10 +26,10 @@ mod group_store;
 
 mod host;
 
-// The way in for peers.
+// The handlers for the RPCs of peers.
 mod server;
 
-// Work around a running Raft node.
+// Tasks around a running Raft node.
 mod batching;
 mod bootstrap;
 mod clock_sync;
@@ -42,7 +42,7 @@ mod repair;
 
 mod raft;
 
-// What Raft runs on.
+// The state machine, storage, clock and transport that Raft runs on.
 mod state_machine;
 
 mod snapshots;

@@ -8,10 +8,10 @@ use tokio::time::Instant;
 
 /// The same message is logged again after this time.
 const REPEAT_AFTER: Duration = Duration::from_mins(10);
-/// At most this many different messages are logged in that time, since unknown peers can cause any number of them.
+/// The most different messages that are logged within `REPEAT_AFTER`. Unknown peers can cause any number of them.
 const MAX_MESSAGES: usize = 16;
 
-/// Logged messages, and when each was logged last.
+/// The messages that were logged recently, each with the time when it was logged.
 #[derive(Debug, Default)]
 pub struct LogThrottle(Mutex<BTreeMap<String, Instant>>);
 

@@ -17,7 +17,7 @@ pub(crate) fn members_in(stored: &StoredMembership) -> GroupMembers {
     }
 }
 
-/// The time after which a majority has responded, given the time of each voter. `None` stands for never.
+/// The time after which a majority has responded, given the response time of each voter. `None` stands for never.
 pub fn time_to_majority(
     members: &GroupMembers,
     time_of: impl Fn(NodeId) -> Option<Duration>,

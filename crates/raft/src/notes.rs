@@ -1,4 +1,5 @@
-//! The kinds of notes that a node keeps in its log, beside votes and entries: one for each group, and its own.
+//! Notes: small durable records that a node keeps in its log beside votes and entries, and does not replicate. Each
+//! group has one [`Note`], and the node as a whole has one of each [`NodeNote`]. A new note replaces the previous one.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,8 @@ pub(crate) enum NodeNote {
 }
 
 impl NodeNote {
-    /// What the log contained when it was opened. Later releases may add fields at the end.
+    /// Decodes this note as it was when the log was opened. Trailing bytes are ignored, so later releases may add
+    /// fields at the end.
     pub(crate) fn load<T: DeserializeOwned + Default>(self, wal: &Wal) -> Result<T, DecodeError> {
         let stored = wal.note_at_opening(GroupId(self as u32));
         stored.map_or_else(|| Ok(T::default()), |note| codec::decode_start(&note))
@@ -53,7 +55,7 @@ pub(crate) enum Note {
 }
 
 impl Note {
-    /// Whether this is the latest note of a log.
+    /// Whether this is the latest note in the recovered log of a group.
     pub(crate) fn is_in(self, log: &RecoveredGroup) -> bool {
         log.note
             .as_ref()

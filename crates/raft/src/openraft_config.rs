@@ -18,11 +18,12 @@ pub(crate) fn raft_config() -> Result<Config, ConfigError> {
         election_timeout_min: millis(MAX_ROUND_TRIP.get()) + 1,
         // The lease of a leader in openraft, without which it accepts no writes.
         election_timeout_max: millis(QUORUM_LEASE.get()),
-        // A restarted leader would run at once, before it knows whether its disk has lost entries or votes.
+        // Otherwise, a restarted leader would run at once, before it knows whether its disk has lost entries or votes.
         enable_leader_restore: Some(false),
         // Snapshots are taken by size, not by number of entries: see `snapshot_schedule.rs`.
         snapshot_policy: SnapshotPolicy::Never,
-        // For followers that are slightly behind. Each entry may be a megabyte, and keeps its segment.
+        // The entries that are kept for followers that are slightly behind. Each may be a megabyte, and keeps its
+        // segment.
         max_in_snapshot_log_to_keep: 64,
         // A node with a damaged log has fewer entries than it has acknowledged.
         allow_log_reversion: Some(true),

@@ -29,8 +29,8 @@ use crate::transport::write_buffer::WriteBuffer;
 use crate::types::NodeId;
 use accepted::{Accepted, Greeted};
 
-/// Clients ping while they wait for a reply. A connection that is silent for this long is unused, or its other end is
-/// gone.
+/// A connection that is silent for this long is closed. Clients ping while they wait for a reply, so it is unused, or
+/// its other end is gone.
 const SILENCE_LIMIT: Duration = Duration::from_mins(1);
 const WAITING_FRAMES: usize = 1024;
 const WRITE_BYTES: usize = 256 << 10;
@@ -41,7 +41,7 @@ pub struct PeerServer {
     _tasks: JoinSet<()>,
 }
 
-/// What all connections share.
+/// The state that all connections share.
 struct ServerContext {
     peers: Peers,
     services: Arc<Services>,

@@ -5,18 +5,18 @@ use openraft::ServerState;
 /// The role of a node in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Replicates and does not vote.
+    /// The node replicates the log, and does not vote.
     Learner,
-    /// Follows a leader, or waits for one.
+    /// The node follows a leader, or waits for one.
     Follower,
-    /// Has asked for votes.
+    /// The node has asked for votes.
     Candidate,
-    /// Leads.
+    /// The node leads the group.
     Leader,
 }
 
 impl Role {
-    /// The name in Raft.
+    /// The role's name in lower case.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::Learner => "learner",

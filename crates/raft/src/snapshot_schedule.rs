@@ -3,6 +3,9 @@
 //!
 //! A segment of the log can be removed only when no group needs it. So the groups of a node are counted together, and
 //! take their snapshots together, in rounds. Otherwise an idle group would keep every segment that it has written to.
+//!
+//! A snapshot costs about 65 bytes for each message, so the log must have grown by twice that as well as by the
+//! configured size: with a million messages, by 130 MB. [`is_due`] and [`DeletedBodies`] have the rules.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -20,11 +23,11 @@ use crate::raft::Raft;
 use crate::storage::compaction::Compactor;
 
 const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
-/// openraft keeps the latest entries of a group for followers that are slightly behind, however old they are. They are
-/// purged once this many full segments follow theirs.
+/// The latest entries of a group are purged once this many full segments follow theirs. openraft would keep them for
+/// followers that are slightly behind, however old they are.
 const KEPT_SEGMENTS: u64 = 4;
-/// When a group has left, or many bodies were deleted, the rest may be alone in sparse segments. The groups need a
-/// round for their snapshots, one to purge their entries, and one to copy what is live.
+/// The rounds that free the space after a group has left, or many bodies were deleted: one for the snapshots, one to
+/// purge the entries, and one to copy what is live out of sparse segments.
 const ROUNDS_TO_FREE_SPACE: u8 = 3;
 
 /// A group in the schedule.
@@ -36,7 +39,8 @@ pub(crate) struct Scheduled {
     compactor: Compactor,
     bytes_at_last: u64,
     messages_at_last: u64,
-    /// In the snapshot from which the group has started. The entries after it may delete them before the first check.
+    /// The size of all bodies in the snapshot from which the group has started. Later entries may delete them before
+    /// the first check.
     content_bytes_at_start: u64,
     members: MembersSeen,
 }
@@ -64,8 +68,9 @@ pub(crate) async fn run(
         if groups.len() < before {
             rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
-        // The latest entries of many groups can be spread over all segments, and none fills up while sends are refused.
-        // A paused follower must not catch up from the log, which leads through the state that was too large.
+        // While space is short, purge all that the snapshots cover. The latest entries of many groups can keep all
+        // segments, and no segment fills up while sends are refused. Also, a follower that is paused for its memory
+        // must get a snapshot, because the log leads through the state that was too large.
         if lacks_space.load(Relaxed) && last_release.elapsed() >= PAUSE {
             last_release = Instant::now();
             for group in &groups {
@@ -135,7 +140,8 @@ impl Scheduled {
         self.members.lack(snapshot)
     }
 
-    /// Gives up as much of the log as possible. Errors mean that Raft has ended, which is reported elsewhere.
+    /// This group's part of a round: purges old entries, and takes a snapshot or compacts again. Errors mean that Raft
+    /// has ended, which is reported elsewhere.
     async fn take_turn(&mut self, wal: &Wal) {
         self.bytes_at_last = self.applied_bytes.now();
         self.messages_at_last = applied::read(&self.applied, State::messages);
@@ -144,7 +150,8 @@ impl Scheduled {
             let _ = self.raft.trigger().purge_log(old).await;
         }
         match snapshot.and_then(|index| Some((applied::state_at(&self.applied, index)?, index))) {
-            // Nothing has changed, but other groups may have left this one alone in some segments.
+            // Nothing has changed since the snapshot. Compact anyway: other groups may have left this one alone in
+            // some segments.
             Some((state, index)) => self.compactor.snapshot_taken(state, index),
             None => drop(self.raft.trigger().snapshot().await),
         }
@@ -171,8 +178,8 @@ impl Scheduled {
     }
 }
 
-/// Increases with each change that a node must know after a restart, before this group has a leader. Queue groups serve
-/// without one, but only with current access keys and rules.
+/// A number that increases with each change that a node must know after a restart, before this group has a leader: of
+/// the members, and with queue groups also of access keys and rules, without which those groups must not serve.
 fn revision(state: &State) -> u64 {
     let for_queue_groups = state.access_keys().revision() + u64::from(state.cluster().rules.0);
     let has_queue_groups = !state.members().placement().is_empty();
@@ -184,12 +191,14 @@ fn revision(state: &State) -> u64 {
         }
 }
 
-/// Whether the latest members are in a snapshot. After a restart, entries behind the snapshot count again only once a
-/// leader has confirmed them. If all nodes restart at once, they find each other by the members in their snapshots.
+/// Tracks whether the latest members are in a snapshot. After a restart, entries after the snapshot count again only
+/// once a leader has confirmed them. If all nodes restart at once, they find each other by the members in their
+/// snapshots.
 #[derive(Debug)]
 struct MembersSeen {
     revision: u64,
-    /// The last applied entry when the members had changed; `None` if they are in the snapshot from the start.
+    /// The last applied index when a change of the members was noticed. `None` if they have not changed since the
+    /// start.
     at: Option<u64>,
 }
 
@@ -218,11 +227,11 @@ impl MembersSeen {
 
 /// The approximate size of a message in a snapshot.
 const SNAPSHOT_MESSAGE_BYTES: u64 = 65;
-/// Deleting fewer messages than this does not justify a snapshot.
+/// A snapshot is taken because of deletes only if the last one had at least this many messages.
 const MANY_MESSAGES: u64 = 10_000;
 
-/// If the log grows as fast as the disks allow, it may grow for this long, or to this many times as much. Snapshots
-/// half a second apart would cost 5 % of the throughput.
+/// The usual least time between two rounds. Sooner than that, the log must have grown by `MAX_IN_A_PAUSE` times the
+/// configured size. Snapshots half a second apart would cost 5 % of the throughput.
 const PAUSE: Duration = Duration::from_secs(2);
 const MAX_IN_A_PAUSE: u64 = 4;
 
@@ -255,14 +264,14 @@ fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
     has_grown || has_drained
 }
 
-/// The log is calm if it grows by less than this part of the configured size between two checks.
+/// The log is calm if it grows by at most the configured size divided by this number between two checks.
 const SLOW_GROWTH_DIVISOR: u64 = 128;
 
-/// Frees the space of deleted bodies if the log grows too slowly for that. The rounds wait until it is calm, so they
-/// cost no throughput.
+/// Schedules rounds that free the space of deleted bodies, if the log grows too slowly to cause any. They wait until
+/// the log is calm, so they cost no throughput.
 #[derive(Debug, Default)]
 struct DeletedBodies {
-    /// The largest size of all contents since the last round.
+    /// The largest total size of all message bodies since the last round.
     peak_bytes: u64,
     /// The growth of the log since the last round, at the last check.
     applied_bytes: u64,
@@ -270,8 +279,8 @@ struct DeletedBodies {
 }
 
 impl DeletedBodies {
-    /// Called at each check, with the current size of all contents. The space must be worth the snapshots, as in
-    /// [`is_due`].
+    /// Whether a round should begin, given the current size of all bodies. To be called at each check. The freed space
+    /// must be worth the snapshots, as in [`is_due`].
     fn is_round_due(&mut self, since_last: SinceLast, content_bytes: u64, log_bytes: u64) -> bool {
         self.peak_bytes = self.peak_bytes.max(content_bytes);
         let snapshots =

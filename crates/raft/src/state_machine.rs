@@ -35,7 +35,7 @@ use crate::storage::log_store::LogStore;
 use crate::storage::log_store::replay::is_marker;
 use crate::types::{LogEntry, LogId, NodeId, SnapshotMeta, StoredMembership, TypeConfig};
 
-/// After applying entries for so long, other tasks get their turn. Those that answer heartbeats may share the thread.
+/// How long entries are applied before the task yields. The tasks that answer heartbeats may share its thread.
 const TIME_SLICE: Duration = Duration::from_millis(5);
 
 /// The replicated state of one group.
@@ -47,7 +47,7 @@ pub(crate) struct StateMachine {
     watchers: Watchers,
     log: LogStore,
     background_drop: BackgroundDrop,
-    /// The used part of the time slice.
+    /// The time spent applying entries since the task last yielded.
     busy: Duration,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct StateMachine {
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     pub(crate) node: NodeId,
-    /// The newest rules that this build knows.
+    /// The newest rules version that this build knows.
     pub(crate) knows: RulesVersion,
     /// Set when an entry needs newer rules, which ends the replica.
     pub(crate) stopped_by: Arc<OnceLock<UnsupportedRules>>,
@@ -250,7 +250,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         })?;
         self.replica.check(installed.state.cluster().rules)?;
         set_latest(&self.latest, snapshot);
-        // This may be all that the node ever gets from a leader whose time is behind its own.
+        // Learn the time from the snapshot: it may be all that the node ever gets from a leader whose time is behind
+        // its own.
         let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
         self.watchers
             .time
@@ -302,7 +303,7 @@ fn set_latest(latest: &Mutex<Option<SnapshotFile>>, snapshot_file: SnapshotFile)
     *latest.lock() = Some(snapshot_file);
 }
 
-/// The state at one moment, which is written while the original changes.
+/// A clone of the state, which is written to a snapshot while the original changes.
 pub(crate) struct SnapshotBuilder {
     applied: AppliedState,
     snapshot_store: SnapshotStore,

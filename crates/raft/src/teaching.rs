@@ -1,4 +1,4 @@
-//! What the sandbox does to a group, besides the faults of its machine. A server never calls this.
+//! Commands by which the lessons' sandbox controls a group. A server never calls them.
 
 pub(crate) mod tap;
 

@@ -1,4 +1,8 @@
-//! All times of elections. They depend on each other, as the assertions at the end show.
+//! All timeouts of elections and heartbeats. They depend on each other, as the assertions at the end show.
+//!
+//! A leader sends a heartbeat every 80 ms. Each one starts a *lease* of 200 ms on a follower, in which it votes for no
+//! other node. So the leader may answer reads for 150 ms after sending a heartbeat that a majority has accepted, which
+//! leaves a margin for clocks that run at different speeds. After 320 ms of silence, a follower runs for leader.
 
 use std::time::Duration;
 
@@ -10,7 +14,7 @@ use zonemq_bug_injection::{Limit, limit};
 pub struct Scaled(u64);
 
 impl Scaled {
-    /// The time in this process.
+    /// The duration in this process, scaled to its election timeout.
     #[inline]
     pub fn get(self) -> Duration {
         let released = usize::try_from(ELECTION_TIMEOUT.0).unwrap_or(usize::MAX);
@@ -27,7 +31,7 @@ impl Scaled {
 /// How often a leader sends heartbeats.
 pub const HEARTBEAT_INTERVAL: Scaled = Scaled(80);
 
-/// A group that leaves heartbeats to its node still sends one in this many.
+/// A group that leaves heartbeats to its node still sends one in this many itself.
 pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
 
 /// A group without new entries for this long is idle: its node sends no heartbeats in between.
@@ -67,8 +71,8 @@ pub const QUORUM_LEASE: Scaled = Scaled(1_400);
 /// A leader steps down if its entries have reached no majority for this long, although its heartbeats do.
 pub(crate) const STALL_LIMIT: Scaled = Scaled(5_000);
 
-/// If a majority accepts this much at once, large packets get through. A new connection transfers less than this in
-/// small packets.
+/// A commit of this many bytes at once shows that large packets get through. A new connection transfers less in small
+/// packets.
 pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
 
 /// A leader that has stepped down does not run again for this long. The others first have to notice that it is gone,
@@ -78,15 +82,15 @@ pub(crate) const STEP_DOWN_PAUSE: Scaled = Scaled(5_000);
 /// How long a candidate waits for votes in the first round. Each further round is twice as long.
 const FIRST_ROUND: Scaled = Scaled(150);
 const MAX_DOUBLINGS: u32 = 4;
-/// A candidate pauses for a random time before each further round, which is shorter than the round and than this.
+/// The upper limit of a candidate's random pause before a further round. The pause is also shorter than that round.
 const MAX_PAUSE: Scaled = Scaled(1_200);
 
-/// On a busy machine, every step between the leader's timer and the follower's state may be late. So a follower whose
-/// own timers fire late waits longer: by this many times the delay, up to the limit below.
+/// A follower whose own timers fire late waits longer by this many times their delay, up to [`MAX_EXTRA_TIMEOUT`]. On a
+/// busy machine, every step between the leader's timer and the follower's state may be late.
 const SCHEDULING_DELAY_FACTOR: u32 = 8;
 pub(crate) const MAX_EXTRA_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Longer delays change nothing, so they are capped here and decay sooner.
+/// The cap for the measured delay of timers. Longer delays would change nothing, and would take longer to decay.
 pub(crate) const MAX_SCHEDULING_DELAY: Duration =
     Duration::from_millis(millis(MAX_EXTRA_TIMEOUT) / SCHEDULING_DELAY_FACTOR as u64);
 
@@ -119,7 +123,7 @@ pub const fn millis(duration: Duration) -> u64 {
 const _: () = {
     // One late or lost heartbeat has no effect.
     assert!(LEADER_LEASE.0 > 2 * HEARTBEAT_INTERVAL.0);
-    // No other node leads while a proof is valid, even if the clocks run at different speeds.
+    // No other node leads while a leader answers reads unasked, even if the clocks run at different speeds.
     assert!(LEADER_LEASE.0 >= LEADERSHIP_PROOF_TTL.0 * 5 / 4);
     // When a node runs for leader, the leases of the others have expired.
     assert!(ELECTION_TIMEOUT.0 >= LEADER_LEASE.0 + HEARTBEAT_INTERVAL.0);

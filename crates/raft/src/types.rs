@@ -13,7 +13,7 @@ use zonemq_queue::message::ContentLocation;
 pub type NodeId = u64;
 /// The author of the snapshot from which a group continues after a recovery. No node has this id.
 pub(crate) const NO_NODE: NodeId = 0;
-/// A recovery skips so many terms, because lost nodes may have used more than the remaining ones know.
+/// The number of terms that a recovery skips, because lost nodes may have used more than the remaining ones know.
 pub(crate) const SKIPPED_TERMS: u64 = 1_000;
 
 /// The payload of a log entry: an encoded [`zonemq_queue::command::Batch`], see `storage/entry.rs`.

@@ -4,10 +4,10 @@
 use tokio::sync::mpsc;
 use zonemq_world::{Disk, Urgency, World};
 
-/// The number of values that may wait. If there are more, a value is freed by the caller.
+/// The most values that may wait for the thread. Beyond that, the caller frees a value itself.
 const QUEUE_LENGTH: usize = 16;
 
-/// Takes large values that are no longer needed.
+/// The handle by which large values are passed to the thread that frees them.
 #[derive(Clone, Debug)]
 pub(crate) struct BackgroundDrop {
     queue: mpsc::Sender<Garbage>,

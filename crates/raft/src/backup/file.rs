@@ -23,38 +23,38 @@ const MAGIC: &[u8; 8] = b"zonemqBK";
 const FORMAT_VERSION: u32 = 1;
 const FILE_HEADER_BYTES: usize = 12;
 const RECORD_HEADER_BYTES: usize = 8;
-/// Far more than a part has. A damaged length must not make a reader fill its memory.
+/// The size limit of a record, far above that of any part. A damaged length must not make a reader fill its memory.
 const MAX_RECORD_BYTES: usize = 64 << 20;
 
-/// What a backup says about itself.
+/// The metadata at the beginning of a backup file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
     /// The name of the original cluster.
     pub cluster: String,
-    /// The release that has made it.
+    /// The release of zonemq that made the backup.
     pub release: String,
-    /// Milliseconds since the Unix epoch.
+    /// When the backup was made, in milliseconds since the Unix epoch.
     pub created_at_millis: u64,
     /// The account of callers that name none.
     pub account: String,
     /// The region of callers that name none.
     pub region: String,
-    /// The fingerprints of the cluster keys that decrypt it. One of them is enough.
+    /// The fingerprints of the cluster keys that can decrypt the backup. One of these keys is enough.
     pub key_fingerprints: Vec<String>,
     /// Whether the nodes had a file with keys for encrypted queues.
     pub needs_kms_keys: bool,
-    /// The number of groups, with the cluster's own.
+    /// The number of Raft groups, including the cluster's own.
     pub groups: u32,
-    /// The number of messages in queues and channels.
+    /// The number of messages in queues, and on their way between groups.
     pub messages: u64,
-    /// The size of their bodies. Shared ones count for each message, although they are stored once.
+    /// The size of the messages' bodies. A shared body counts for each message, although it is stored once.
     pub content_bytes: u64,
 }
 
-/// What a complete backup contains.
+/// A summary of a complete backup file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupSummary {
-    /// What it says about itself.
+    /// The header of the file.
     pub header: BackupHeader,
     /// The size of the file.
     pub bytes: u64,
@@ -62,11 +62,11 @@ pub struct BackupSummary {
     pub plain_bodies: u64,
 }
 
-/// The codec writes the position of a variant: add new ones at the end only.
+/// A record of the file. The codec writes the position of a variant, so add new ones at the end only.
 #[derive(Serialize, Deserialize)]
 enum Record {
     Header(BackupHeader),
-    /// An encoded [`SnapshotMessage`]. Its last variant ends a group.
+    /// An encoded [`SnapshotMessage`]. `SnapshotMessage::End` ends a group.
     Part(Bytes),
     End,
     /// Why the node has given up, for the command that receives the stream.
@@ -84,7 +84,7 @@ pub enum BackupError {
         "it has format {0}, which this release does not know: use a later release, unless the file is damaged"
     )]
     LaterFormat(u32),
-    /// A later release has made it.
+    /// The backup has a rules version that only a later release supports.
     #[error(transparent)]
     UnsupportedRules(UnsupportedRules),
     /// A checksum is wrong, or something is missing.
@@ -92,13 +92,13 @@ pub enum BackupError {
     Damaged {
         /// The end of the last intact record.
         offset: u64,
-        /// What is wrong.
+        /// A description of the damage.
         what: String,
     },
     /// The last record is missing.
     #[error("it is incomplete: it ends after {0} bytes")]
     Incomplete(u64),
-    /// The node that made it has given up.
+    /// The node that was making the backup has given up.
     #[error("{0}")]
     Failed(String),
     /// The file cannot be read, or the data folder cannot be written.
@@ -260,7 +260,7 @@ impl BackupReader {
         Ok(Some(record))
     }
 
-    /// Returns `false` if it has not arrived yet.
+    /// Checks and consumes the magic and the format version. Returns `false` if they have not arrived completely.
     fn read_file_header(&mut self) -> Result<bool, BackupError> {
         if self
             .buffer

@@ -23,7 +23,8 @@ use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 
 /// The id of the node that has the restored data.
 pub const RESTORED_NODE: NodeId = 1;
-/// The new cluster may use the log ids of its original again, since no node takes entries from both.
+/// The term in which a restored cluster begins. It may reuse the log ids of its original, since no node takes entries
+/// from both.
 const FIRST_TERM: u64 = 1;
 const READ_BYTES: u64 = 1 << 20;
 
@@ -32,7 +33,7 @@ const READ_BYTES: u64 = 1 << 20;
 pub struct CheckedBackup<F> {
     file: F,
     summary: BackupSummary,
-    /// By the number of the group.
+    /// The state of each group, indexed by group number.
     groups: Vec<AppliedState>,
 }
 
@@ -58,7 +59,7 @@ impl<'p, F: DiskFile> Pass<'p, F> {
         })
     }
 
-    /// `None` at the end of a complete file.
+    /// The next part with the number of its group, or `None` at the end of a complete file.
     async fn next(&mut self) -> Result<Option<(u32, SnapshotMessage)>, BackupError> {
         loop {
             if let Some(part) = self.reader.next_part()? {
@@ -120,7 +121,7 @@ impl<F: DiskFile> CheckedBackup<F> {
         })
     }
 
-    /// What the file contains.
+    /// A summary of the file's contents.
     pub fn summary(&self) -> &BackupSummary {
         &self.summary
     }
@@ -175,7 +176,7 @@ impl<F: DiskFile> CheckedBackup<F> {
         let mut pass = Pass::begin(&self.file, progress).await?;
         while let Some((group, part)) = pass.next().await? {
             if let SnapshotMessage::Contents(entries) = part {
-                // The log would wait for space without end.
+                // Fail here, because the log would wait for space for ever.
                 if !wal.has_room().await {
                     return Err(std::io::Error::from(std::io::ErrorKind::StorageFull).into());
                 }
@@ -201,7 +202,7 @@ async fn begin_group<W: World>(
     applied: AppliedState,
     snapshots: &Path,
 ) -> Result<(), BackupError> {
-    // The locations of message bodies are indexes of the original log.
+    // The index is kept, because the locations of message bodies are indexes of the original log.
     let index = applied.last_applied.map_or(0, |last| last.index);
     let last = LogId::new_term_index(FIRST_TERM, index);
     let members = Membership::new_with_defaults(vec![BTreeSet::from([RESTORED_NODE])], []);

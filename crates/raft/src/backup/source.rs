@@ -1,4 +1,4 @@
-//! Takes one group out of its leader, on this node or on another one.
+//! Reads the state and the message bodies of one group from its leader, on this node or on another one, for a backup.
 
 use std::fmt;
 
@@ -15,14 +15,15 @@ use crate::transport::rpc_client::{RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
 
 impl Group {
-    /// Whether the leader should neither deliver nor acknowledge items of channels now, so that a backup finds a moment
-    /// at which all groups are consistent. That is only for its progress: a backup checks what it has found.
+    /// Whether a backup has asked the leader to pause its [channels](zonemq_queue::channels) to other groups, in order
+    /// to find a moment at which all groups are consistent. The pause only helps it to finish: a backup checks what it
+    /// has captured.
     pub fn are_channels_held(&self) -> bool {
         let until = *self.service().backups.held_until.borrow();
         until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Waits until they are not held.
+    /// Waits until no backup [holds the channels](Self::are_channels_held).
     pub async fn until_channels_are_free(&self) {
         let mut held_until = self.service().backups.held_until.subscribe();
         loop {
@@ -67,7 +68,7 @@ impl fmt::Debug for BackupSource {
 }
 
 impl BackupSource {
-    /// A replica on this node.
+    /// Reads from a replica on this node.
     pub fn here(group: &Group) -> BackupSource {
         let way = Way::Here(Box::new(Capture::new(group.service().backups.clone())));
         BackupSource {
@@ -76,7 +77,7 @@ impl BackupSource {
         }
     }
 
-    /// A replica on another node.
+    /// Reads from a replica on another node.
     pub fn at(peers: &Peers, node: NodeId, group: GroupId) -> Result<BackupSource, SourceError> {
         let (sender, receiver) = peers.open(node, Service::Backup, group)?;
         Ok(BackupSource {
@@ -91,7 +92,7 @@ impl BackupSource {
         Ok(codec::decode(&self.order(Order::Capture).await?)?)
     }
 
-    /// Lets the channels continue.
+    /// Ends the pause of the group's channels that [`capture`](Self::capture) began.
     pub async fn release_channels(&mut self) -> Result<(), SourceError> {
         self.order(Order::ReleaseChannels).await?;
         Ok(())

@@ -1,8 +1,16 @@
-//! Requests that do not fit into the next entry wait here, and sends that would wait too long are refused.
+//! The backlog: holds the requests that do not fit into the next log entry, and refuses sends that would wait too long.
 //!
-//! This is self-clocked fair queuing. Each queue and topic has a flow, and all flows get the same share of the
-//! [work](Size::work). So a request of a quiet queue waits for little, however much a busy one has waiting. Requests that
-//! add no messages get a far larger share, and are never refused.
+//! The order is self-clocked fair queuing (Golestani, 1994). Each queue and each topic has a *flow*, and all flows get
+//! the same share of the [work](Size::work). A request is tagged with a virtual finish time: its own work, plus the
+//! later of the previous tag of its flow and the backlog's virtual time, which follows the tags of the requests that
+//! leave. The lowest tag leaves first, so the requests of one flow keep their order. If queue A has three requests of
+//! 1,000 bytes of work waiting, their tags are 1,000, 2,000 and 3,000. A request of 1,500 for queue B gets the tag
+//! 1,500, and passes two of them.
+//!
+//! Admission control uses the measured [`Throughput`]. A send or publish is refused if the work ahead of it would not
+//! commit within a part of the request timeout, because a send that times out may be stored anyway, and its retry adds
+//! to the load. With a timeout of 10 s, commits of 0.5 s and 2 MiB/s, a send joins a waiting flow behind at most (4 s -
+//! 0.5 s) * 2 MiB/s = 7 MiB. Other requests are never refused, and those that add no messages get a far larger share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,21 +24,24 @@ use super::batch::WaitingRequest;
 use super::capacity::{Throughput, WINDOW_TTL, Window};
 use super::size::Size;
 
-/// Tenths of the request timeout within which a send must be expected to commit, if others of its flow wait before it.
+/// A send whose flow already has waiting requests is admitted if it is expected to commit within this many tenths of
+/// the request timeout.
 const TENTHS_TO_JOIN: u32 = 4;
-/// The same for the first send of a flow, and for sends that wait already. The rest is for wrong estimates.
+/// The limit, in tenths of the request timeout, for the first send of a flow and for sends that are already waiting.
+/// The rest of the timeout is a margin for wrong estimates.
 const TENTHS_TO_STAY: u32 = 6;
-/// Requests that add no messages get the share of so many queues.
+/// All requests that add no messages share one flow, which has the weight of this many queues.
 const WEIGHT_OF_OTHERS: u64 = 32;
-/// The throughput is measured in so many periods for each request timeout.
+/// The request timeout divided by this number is the shortest period over which the throughput is measured.
 const PERIODS_PER_TIMEOUT: u32 = 25;
 
-/// Requests that keep their order.
+/// A class of requests that gets its own share of the work. Requests of one flow keep their order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Flow {
     Queue(QueueKey),
     Topic(TopicKey),
-    /// Its messages are acknowledged already.
+    /// Deliveries from another Raft group. Clients were already told that these messages are stored, so none is
+    /// refused.
     Channel(GroupId),
     /// Requests that add no messages.
     Other,
@@ -58,25 +69,27 @@ struct Queued {
 /// The waiting requests of one group.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    /// By their virtual finish time, and then by their arrival.
+    /// The waiting requests, keyed by their virtual finish time and then by their arrival number.
     queued: BTreeMap<(u64, u64), Queued>,
-    /// The finish time of the last request of each flow that has one.
+    /// The virtual finish time of the last waiting request of each flow.
     flows: BTreeMap<Flow, u64>,
-    /// The latest finish time of a request that has left, or may no longer be passed.
+    /// The latest finish time of a request that has left the backlog, or that new requests may no longer overtake.
     virtual_time: u64,
+    /// The number of requests that were queued so far. It orders requests with the same finish time.
     arrivals: u64,
     size: Size,
     throughput: Throughput,
     commit_time: Duration,
+    /// When [`Backlog::review`] last ran.
     reviewed: Instant,
-    /// When the last request has left.
+    /// When a request last left the backlog for a log entry.
     served: Instant,
     request_timeout: Duration,
     max_work: usize,
 }
 
 impl Backlog {
-    /// No send waits behind more than `max_work`.
+    /// Creates an empty backlog. Whatever the throughput, a send is refused if more than `max_work` is ahead of it.
     pub(crate) fn new(request_timeout: Duration, max_work: usize) -> Backlog {
         Backlog {
             queued: BTreeMap::new(),
@@ -101,14 +114,15 @@ impl Backlog {
         self.queued.is_empty()
     }
 
-    /// Adds a request, or refuses it. The retry of a request that `was_executed` must get its reply.
+    /// Adds a request, or refuses it. A retry of a request that `was_executed` is never refused: it must get its stored
+    /// reply.
     pub(crate) fn push(&mut self, request: WaitingRequest, was_executed: bool) {
         let now = Instant::now();
-        // By then, the window has shrunk, and would limit the rate again.
+        // Forget an old rate. The window has shrunk meanwhile, so the first commits would measure the window again.
         if self.is_empty() && now - self.served > WINDOW_TTL / 2 {
             self.throughput = Throughput::default();
         }
-        // Without commits, nothing else removes the requests whose callers have gone.
+        // Commits trigger reviews too. But while nothing commits, only this review removes abandoned requests.
         if now - self.reviewed >= self.period() {
             self.review(now);
         }
@@ -135,7 +149,7 @@ impl Backlog {
         self.queued.insert((finish, self.arrivals), queued);
     }
 
-    /// Takes the request whose turn it is.
+    /// Takes the request with the earliest virtual finish time.
     pub(crate) fn pop(&mut self) -> Option<WaitingRequest> {
         let ((finish, _), queued) = self.queued.pop_first()?;
         self.virtual_time = self.virtual_time.max(finish);
@@ -159,7 +173,8 @@ impl Backlog {
         }
     }
 
-    /// An entry has committed this work, or has failed. Commits take `commit_time` on average.
+    /// Records the end of an entry: `work` is what it committed, or `None` if it failed. `commit_time` is the average
+    /// duration of commits.
     pub(crate) fn entry_ended(&mut self, work: Option<usize>, commit_time: Duration) {
         self.commit_time = commit_time;
         match work {
@@ -178,14 +193,16 @@ impl Backlog {
         self.request_timeout / PERIODS_PER_TIMEOUT
     }
 
-    /// The most work that may be ahead of a send that has waited so long.
+    /// The most work that may be ahead of a send that has already `waited`, and must commit within `tenths` of the
+    /// request timeout.
     fn allowed_ahead(&self, tenths: u32, waited: Duration) -> usize {
         if is_injected(Bug::OverloadNotRefused) {
             return usize::MAX;
         }
         let tenth = self.request_timeout / 10;
         let left = (tenth * tenths).saturating_sub(self.commit_time + waited);
-        // If the time has passed in a stall, a short backlog is not to blame.
+        // Always allow a tenth of the timeout: if a stall has used up the time, a short backlog is no reason to
+        // refuse.
         let work = self.throughput.work_in(left.max(tenth));
         work.unwrap_or(usize::MAX).min(self.max_work)
     }
@@ -200,7 +217,7 @@ impl Backlog {
         let (place, work) = ((finish, u64::MAX), |(_, it): (_, &Queued)| {
             it.request.size.work()
         });
-        // Counted from the end that is likely to be near.
+        // Sum from the nearer end: the first send of a flow is usually near the front, and any other near the back.
         let ahead = || {
             if is_first {
                 self.queued.range(..place).map(work).sum()
@@ -211,8 +228,8 @@ impl Backlog {
         all <= allowed || ahead() <= allowed
     }
 
-    /// Whether a send that has waited so long has at most a tenth of the timeout left. Unless it is refused, only that much
-    /// work is ahead of it. But new requests could pass it for ever.
+    /// Whether a send that has `waited` is within a tenth of the timeout of its limit. New requests may not overtake
+    /// such a send, because they could otherwise delay it for ever.
     fn is_due(&self, waited: Duration) -> bool {
         let tenth = self.request_timeout / 10;
         self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1)

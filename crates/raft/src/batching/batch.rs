@@ -1,9 +1,13 @@
 //! Decides which requests share a log entry, and when that entry is proposed.
 //!
-//! Every entry has a fixed cost, however small it is. So requests that arrive while entries are in flight wait for the
-//! next one and share it. Large entries are pipelined, so that reading requests, sending copies and writing to disk
-//! overlap. If the entries in flight mostly wait for the network, requests do not wait for them. Where a queue is long,
-//! its consumers go before its producers.
+//! This is group commit with pipelining. Every entry has a fixed cost, so requests that arrive while entries are in
+//! flight (proposed, but not yet committed) wait for the next entry and share it. With nothing in flight, a request is
+//! proposed at once. Otherwise, up to four entries are in flight, and the next one is proposed when it is full, or has
+//! 1.5 times as many requests as all entries in flight: behind 10 requests, it waits for 15. If commits mostly wait for
+//! the network, more entries may be in flight, and requests do not wait for a full one. In either case, no entry is
+//! proposed while the work in flight fills the [`Window`].
+//!
+//! Sends to a long queue can be postponed by one entry, so that receives and deletes go first.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -23,21 +27,21 @@ use crate::types::NodeId;
 
 /// The most requests in one entry.
 const MAX_REQUESTS: usize = 1024;
-/// A batch takes no further request once topics make so many copies of it. Applying them takes some ten milliseconds, in
-/// which no heartbeat is answered. A single request can make twice as many.
+/// An entry is full once its publishes make this many copies for subscribed queues. Applying them takes about ten
+/// milliseconds, in which no heartbeat is answered. A single request can make twice as many copies.
 const FULL_COPIES: usize = 5_000;
-/// A batch takes no further request once it is as large as all entries in flight together, within these bounds. So
-/// entries grow when more arrives than can be committed.
+/// An entry is full once it has as many bytes as all entries in flight together, within these bounds. So entries grow
+/// when more arrives than can be committed.
 const FULL_BYTES: RangeInclusive<usize> = 320 << 10..=1 << 20;
 /// How many entries may be in flight at one time, unless round trips dominate.
 const ENTRIES_IN_FLIGHT: usize = 4;
-/// Round trips dominate if a commit takes less than this many of them. A commit takes longer when processors or disks
-/// are the limit, and more entries would only add to their work.
+/// Network round trips dominate if a commit takes less than this many round trips to a majority. If it takes longer,
+/// processors or disks are the limit, and more entries would only add to their work.
 const ROUND_TRIPS_PER_COMMIT: u32 = 3;
-/// While round trips dominate, so many entries may be in flight whatever their size. A further one needs this fraction of
-/// the requests in flight, so the entries spread over the round trip.
+/// While round trips dominate, this many entries may be in flight however few requests they have. A further entry needs
+/// a sixteenth of the requests in flight, which spreads the entries over the round trip.
 const PIPELINE_ENTRIES: usize = 16;
-/// No entry joins so many bytes in flight.
+/// The rule for dominating round trips adds no entry once this many bytes are in flight.
 const PIPELINE_BYTES: usize = ENTRIES_IN_FLIGHT * *FULL_BYTES.end();
 /// A queue with this many visible messages keeps all its consumers busy for a while, even if nothing more is sent.
 const LONG_QUEUE_MESSAGES: u64 = 500;
@@ -92,7 +96,7 @@ impl WaitingRequest {
         )
     }
 
-    /// Whether its caller has stopped waiting, or may have.
+    /// Whether the caller has stopped waiting, or may have because the request's lease has expired.
     pub(super) fn is_abandoned(&self) -> bool {
         self.reply.is_closed() || self.lease.as_ref().is_some_and(Lease::has_expired)
     }
@@ -107,21 +111,24 @@ pub struct Attached(pub(super) WaitingRequest);
 pub struct PendingReply(pub(crate) oneshot::Receiver<Result<Reply<ContentLocation>, ProposeError>>);
 
 impl PendingReply {
-    /// Waits for it. [`Group::read_bodies`](crate::Group::read_bodies) completes it.
+    /// Waits for the reply, which has only the locations of bodies. [`Group::read_bodies`](crate::Group::read_bodies)
+    /// reads them.
     pub async fn wait(self) -> Result<Reply<ContentLocation>, ProposeError> {
         self.0.await.map_err(|_| ProposeError::Unknown)?
     }
 }
 
 impl Attached {
-    /// If the request is dropped without being proposed, its reply is [`ProposeError::Unknown`].
+    /// Wraps a request, and returns the handle for its reply. If the request is dropped without being proposed, the
+    /// reply is [`ProposeError::Unknown`].
     pub fn new(request: Box<Request>) -> (Attached, PendingReply) {
         let size = Size::of(&request.command, |_| 0);
         let (waiting, reply) = WaitingRequest::new(request, size);
         (Attached(waiting), reply)
     }
 
-    /// Gives it the lease of its own caller, in place of that of the running request.
+    /// Sets the [`Lease`] of the attached request's own caller. By default, it has the lease of the task that created
+    /// it.
     #[must_use]
     pub fn with_lease(self, lease: Option<Lease>) -> Attached {
         Attached(WaitingRequest { lease, ..self.0 })
@@ -133,9 +140,10 @@ impl Attached {
 pub(crate) struct PendingBatch {
     requests: Vec<WaitingRequest>,
     size: Size,
-    /// How many of the first requests were postponed by an entry for consumers.
+    /// The number of requests at the front that were already postponed once, and are not postponed again.
     postponed: usize,
-    /// Receives for the messages of this entry. They come last, so that each finds as many as there are.
+    /// Waiting receives for the messages of this entry. They come last in the entry, so that they find all its
+    /// messages.
     attached: Vec<Attached>,
 }
 
@@ -152,7 +160,8 @@ impl PendingBatch {
         }
     }
 
-    /// The requests whose callers still wait, where their replies go, and their size without the attached ones.
+    /// Drops abandoned requests. Returns the remaining requests, the senders for their replies in the same order, and
+    /// their size without the attached receives.
     pub(crate) fn into_entry(mut self) -> (Vec<Request>, Vec<ReplySender>, Size) {
         for gone in self.requests.extract_if(.., |it| it.is_abandoned()) {
             self.size -= gone.size;
@@ -214,7 +223,7 @@ fn consumes(request: &Request) -> bool {
 /// An entry that is no longer in flight.
 struct Ended {
     size: Size,
-    /// All that was in flight when it was proposed, including itself.
+    /// The size of all entries in flight when this entry was proposed, including itself.
     among: Size,
     proposed: Instant,
     at: Instant,
@@ -224,14 +233,14 @@ struct Ended {
 /// Entries that were proposed and are not committed yet.
 pub(crate) struct InFlight {
     entries: JoinSet<Ended>,
-    /// The size of all of them.
+    /// The total size of `entries`.
     size: Size,
     /// The moving average of the time that entries are in flight.
     pub(super) commit_time: Duration,
     pub(super) window: Window,
 }
 
-/// The work of an entry that is done, if it was committed.
+/// The end of an entry in flight: its work if it was committed, and `None` if it failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Completed(pub(crate) Option<usize>);
 
@@ -245,7 +254,7 @@ impl InFlight {
         }
     }
 
-    /// To be called when requests arrive.
+    /// Resets the window if it is out of date. To be called when requests arrive.
     pub(crate) fn check_window(&mut self) {
         self.window.expire(Instant::now(), self.entries.is_empty());
     }
@@ -256,7 +265,7 @@ impl InFlight {
         self.window.is_probing && self.window.work() < *FULL_BYTES.end()
     }
 
-    /// Whether the next entry takes no further request if it has this size.
+    /// Whether an entry of the size `next` is full, and takes no further request.
     pub(crate) fn is_full(&self, next: Size) -> bool {
         let bytes = if self.window.is_probing {
             *FULL_BYTES.end()
@@ -276,9 +285,8 @@ impl InFlight {
             || next.requests >= limit(Limit::RequestsInAnEntry, MAX_REQUESTS)
     }
 
-    /// Whether the next entry should be proposed now, if a round trip to a majority takes this long. While others are in
-    /// flight and round trips do not dominate, it waits until it is full, or has at least 1.5 times as many requests as
-    /// they have.
+    /// Whether an entry of the size `next` should be proposed now. `round_trip` is the time to a majority and back. The
+    /// module's documentation has the rules.
     pub(crate) fn has_room_for(&self, next: Size, round_trip: Duration) -> bool {
         let (entries, requests) = (self.entries.len(), next.requests);
         let is_worth_an_entry = entries < ENTRIES_IN_FLIGHT

@@ -1,22 +1,43 @@
-//! Measures how much [work](super::size::Size::work) a group can commit, whether disks, links or processors are the limit.
+//! Measures how much [work](super::size::Size::work) a group can commit, whether disks, links or processors are the
+//! limit.
+//!
+//! A proposed entry can be neither overtaken nor refused, so overload must wait in the backlog and not in the log.
+//! [`Window`] therefore bounds the work in flight. It is a delay-based congestion window with slow start, like that of
+//! TCP Vegas. It aims at a target commit time: three times the commit time without load plus 250 ms, capped at an
+//! eighth to a quarter of the request timeout. If a commit without load takes 10 ms, the target is 280 ms. If 1 MiB was
+//! in flight and the slowest recent commit took 140 ms, the window grows to 2 MiB. If the latest commit took 560 ms, it
+//! shrinks to 512 KiB. The window is never below 32 KiB, and never grows beyond eight times the work that was in
+//! flight.
+//!
+//! [`Throughput`] measures the rate of commits while requests wait, and the backlog refuses sends by that rate. The two
+//! estimators feed each other. A small window limits the measured rate, so the measurement restarts while the window
+//! grows. And while requests wait without a rate, the window is *probing*: it grows faster, which is the slow start.
+//!
+//! A known limit: a group cannot tell a slow sync, which needs a larger window, from the load of other groups on the
+//! same disk, which needs a smaller one. `Window::target` has one factor for each case. Neither is right for an
+//! overloaded spread queue whose groups share their disks, where sends can time out, though no acknowledged message is
+//! lost. Simpler designs did worse in a small event model: requests timed out in 37 of 40 overloaded runs with etcd's
+//! fixed bounds, and in 27 with `CoDel` and a fixed window.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// This much may always be in flight.
+/// The smallest and initial window, in bytes of work.
 const MIN_WINDOW: usize = 32 << 10;
-/// Commits may take so many times as long as those without load, and this much more.
+/// The target commit time is this many times the commit time without load, plus a fixed allowance.
 const SLOWDOWN: (u32, Duration) = (3, Duration::from_millis(250));
-/// The window is at most so many times what was in flight: the commit of a small entry says little about large ones.
+/// The window grows to at most this many times the work in flight: a small entry's commit says little about large ones.
 const MAX_GROWTH: usize = 8;
-/// The window grows by the slowest of so many commits. An entry that is proposed just before the others in flight commit
-/// seems to have committed all their work in its own time.
+/// The slowest of this many recent commits decides how far the window grows. A single commit can mislead: an entry that
+/// is proposed just before the others in flight commit seems to have committed all their work in its own time.
 const RECENT_COMMITS: usize = 8;
-/// A window that no commit has confirmed for so long may be too large for the disks by now.
+/// How long a window stays valid without a commit that confirms it. After that, the disks may have become too slow for
+/// it.
 pub(super) const WINDOW_TTL: Duration = Duration::from_secs(2);
-/// The throughput is the mean of so many periods. A stall falls into a single one, so one period is no measurement.
+/// The number of periods over which the throughput is averaged. One period is not enough, because it may contain a
+/// stall.
 const PERIODS: std::ops::RangeInclusive<usize> = 2..=4;
 
 /// The work that is done in `time`, if `work` has taken `took`.
@@ -25,24 +46,25 @@ fn scaled(work: usize, took: Duration, time: Duration) -> usize {
     usize::try_from(scaled).unwrap_or(usize::MAX)
 }
 
-/// How much work may be in flight. What is proposed can be neither overtaken nor refused, so it must commit soon.
+/// The congestion window: how much work may be in flight, which means proposed and not yet committed.
 #[derive(Debug)]
 pub(crate) struct Window {
     work: usize,
+    /// When a commit last set or confirmed `work`.
     confirmed: Instant,
-    /// The last commit, or the last time at which nothing was in flight.
+    /// The time of the last commit, or the last time at which nothing was in flight.
     progressed: Instant,
-    /// The time of a commit without load.
+    /// The estimated duration of a commit without load.
     base_time: Duration,
     request_timeout: Duration,
-    /// The times of the latest commits.
+    /// The durations of the latest commits, newest first.
     recent: [Duration; RECENT_COMMITS],
-    /// The work and the time of the last entry that had no other ahead of it.
+    /// The last entry that had no other entry ahead of it: its work, and the duration of its commit.
     last_alone: Option<(usize, Duration)>,
-    /// How much of it was in use when the last committed entry was proposed. 0 if that commit was late, so that the
-    /// window was not the limit.
+    /// How much of the window was in use when the last committed entry was proposed. 0 if that commit missed the
+    /// target, because then the cluster was the limit, and not the window.
     used: usize,
-    /// Whether requests wait, and the capacity is not known yet.
+    /// Whether the window is in slow start: requests wait in the backlog, and the throughput is not known yet.
     pub(crate) is_probing: bool,
 }
 
@@ -65,10 +87,11 @@ impl Window {
         self.work
     }
 
-    /// An entry has taken this long. `work` was in flight when it was proposed, including its own, and `is_single` if
-    /// that was a single request.
+    /// Adjusts the window after a commit that `took` this long. `work` was in flight when the entry was proposed,
+    /// including its own. `is_single` means that all this work was one request.
     pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
-        // An entry that fills the smallest window exceeds it by a part of a request.
+        // A commit counts as one without load if little was in flight. While probing, that includes an entry that
+        // fills the smallest window, and so exceeds it by a part of a request.
         let small = MIN_WINDOW * if self.is_probing { 2 } else { 1 };
         if is_single || work <= small || took < self.base_time {
             self.base_time = took;
@@ -98,8 +121,8 @@ impl Window {
         }
     }
 
-    /// The entry that has just committed had no other ahead of it. Two such entries of different sizes show which part of
-    /// their time is latency, and more work does not add to that part.
+    /// While probing, grows the window after the commit of an entry that had no other ahead of it. Two such entries of
+    /// different sizes show which part of their time is fixed latency, which more work does not increase.
     pub(crate) fn committed_alone(&mut self, took: Duration, work: usize) {
         let smaller = self
             .last_alone
@@ -109,7 +132,8 @@ impl Window {
             && let Some(left) = self.target().checked_sub(took)
         {
             let (less, sooner) = smaller.unwrap_or_default();
-            // If the smaller one was slower, other groups use the disks, and the times are uncertain by that much.
+            // Extrapolate how much more work fits into the time that is left. If the smaller entry was the slower one,
+            // other groups use the disks, and the difference is the uncertainty of the times.
             let more =
                 scaled(work - less, took.abs_diff(sooner), left).max(scaled(work, took, left));
             self.work = self
@@ -119,8 +143,9 @@ impl Window {
         }
     }
 
-    /// How long commits should take at most. The base time includes the load of other groups on the same disks, and a
-    /// request can need several commits. So more than an eighth of the timeout is allowed only if all commits are slow.
+    /// The target commit time. It is capped, because the base time includes the load of other groups on the same disks,
+    /// and a request can need several commits. The cap exceeds an eighth of the request timeout only if all commits are
+    /// slow.
     fn target(&self) -> Duration {
         let allowed = if self.is_probing {
             // An entry that has to wait for a running sync takes twice as long as the quickest. The recent commits may
@@ -134,7 +159,7 @@ impl Window {
         (self.base_time * SLOWDOWN.0 + SLOWDOWN.1).min(longest)
     }
 
-    /// Starts small again after an idle time, or if a commit is overdue: the disks may have become slow.
+    /// Resets the window to its minimum after an idle time, or if a commit is overdue: the disks may have become slow.
     pub(crate) fn expire(&mut self, now: Instant, is_idle: bool) {
         if is_idle {
             self.progressed = now;
@@ -151,11 +176,11 @@ impl Window {
 pub(crate) struct Throughput {
     /// The start of the current period, and its work so far.
     current: Option<(Instant, usize)>,
-    /// The work and length of the latest periods.
+    /// The committed work and the length of each of the latest periods, oldest first.
     periods: VecDeque<(usize, Duration)>,
-    /// The end of the last one.
+    /// When the latest period ended.
     measured: Option<Instant>,
-    /// The work in flight with which the measurement has begun.
+    /// The work that was in flight when the measurement began.
     in_flight: usize,
 }
 
@@ -179,7 +204,7 @@ impl Throughput {
         PERIODS.contains(&self.periods.len())
     }
 
-    /// Counts a commit. Returns whether it has ended a period, which is at least this long.
+    /// Counts a commit of `work`. Returns whether that ends the current period, which lasts at least `period`.
     pub(crate) fn committed(&mut self, now: Instant, work: usize, period: Duration) -> bool {
         let Some((since, done)) = &mut self.current else {
             self.current = Some((now, 0));
@@ -197,7 +222,8 @@ impl Throughput {
         true
     }
 
-    /// No request waits. A measurement stays valid for this long, since refused clients come back.
+    /// Suspends the measurement because no request waits. A known rate is kept if it is at most `valid_for` old, since
+    /// refused clients come back.
     pub(crate) fn interrupt(&mut self, valid_for: Duration) {
         self.current = None;
         if !self.is_known() || self.measured.is_none_or(|at| at.elapsed() > valid_for) {
@@ -205,7 +231,7 @@ impl Throughput {
         }
     }
 
-    /// The work that is committed in this time, once that is known.
+    /// The work that the group commits in `time`, or `None` while the rate is unknown.
     pub(crate) fn work_in(&self, time: Duration) -> Option<usize> {
         let count = self.periods.len();
         let each = self

@@ -1,4 +1,5 @@
-//! How far away a majority is, while the leader proposes entries.
+//! Measures the network round trip from the leader to a majority, by which batching decides how many entries to
+//! pipeline.
 
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
-//! Batching: requests of many clients share a log entry, because every entry has a fixed cost.
+//! Batching and overload control: requests of many clients share a log entry, because every entry has a fixed cost.
 //!
-//! Runs on the leader, for each request. A request never waits for a timer: only until the tasks that are ready have
+//! This runs on the leader. `proposer` is the task that moves each request through the stages: the fair queue of
+//! `backlog` if the next entry is full, then the next entry and the entries in flight of `batch`. `capacity` bounds the
+//! work in flight, and explains the design. A request never waits for a timer, only until the tasks that are ready have
 //! run.
 
 mod backlog;

@@ -24,10 +24,10 @@ use crate::raft::Raft;
 use crate::storage::entry;
 use crate::types::Payload;
 
-/// How many requests may be on their way to the task that proposes. More of them make the callers wait.
+/// The capacity of the channel to the task that proposes. When it is full, callers wait.
 const WAITING_REQUESTS: usize = 8192;
 
-/// A request, and those that should be at the end of its entry.
+/// A request, and the receives that are attached to the end of its entry.
 type Proposal = (WaitingRequest, Vec<Attached>);
 
 /// Accepts requests for one group.
@@ -146,7 +146,8 @@ impl Pipeline {
             request,
             applied::read(&self.applied, |state| state.has_reply(id)),
         );
-        // A receive does not wait with its send, which may be refused. Earlier sends may have a message for it.
+        // Attached receives are queued on their own: their send may be refused, and earlier sends may have messages
+        // for them.
         for Attached(receive) in attached {
             self.backlog.push(receive, false);
         }
@@ -165,7 +166,8 @@ impl Pipeline {
         }
     }
 
-    /// Requests leave the backlog at the last moment, so that later ones can still overtake them.
+    /// Takes the requests for the next entry. They leave the backlog only now, so that later ones could still overtake
+    /// them.
     fn take_next(&mut self) -> PendingBatch {
         while !self.in_flight.is_full(self.next.size())
             && let Some(request) = self.backlog.pop()
@@ -178,8 +180,8 @@ impl Pipeline {
     }
 }
 
-/// Draws the nonce of a batch and the identities of all its messages with one system call. The function returns one
-/// identity after the other.
+/// Draws the nonce of a batch and the identities of all its messages with one system call. Returns the nonce, and a
+/// function that yields one identity for each call.
 fn random_parts<C: Random>(
     random: &C,
     requests: &[Request],

@@ -5,25 +5,25 @@ use std::ops::{Add, AddAssign, SubAssign};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::TopicKey;
 
-/// What a request adds to an entry besides its messages.
+/// The bytes that a request adds to an entry besides its messages.
 const REQUEST_BYTES: usize = 64;
 /// Making the copy of a published message takes about as much time and memory as this many bytes of a message.
 const COPY_WORK: usize = 256;
-/// A request that may go through a thousand queues or subscriptions counts as so many copies.
+/// A request that may scan a thousand queues or subscriptions costs as much as this many copies of a message.
 const COPIES_PER_LISTING: usize = 32;
 
-/// The size of some requests.
+/// The size of one request, or the sum for several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
     pub(crate) requests: usize,
-    /// Of their messages.
+    /// The bytes of the messages in the requests.
     pub(crate) bytes: usize,
-    /// The copies that topics may make of them.
+    /// The most copies of these messages that topics and deliveries put into queues.
     pub(crate) copies: usize,
 }
 
 impl Size {
-    /// The size of one request. `subscriptions` counts those of a topic.
+    /// The size of one request. `subscriptions` returns the number of queues that are subscribed to a topic.
     pub(crate) fn of(command: &Command, subscriptions: impl FnOnce(&TopicKey) -> usize) -> Size {
         let (bytes, copies) = match command {
             Command::SendMessages { messages, .. } => {
@@ -46,7 +46,8 @@ impl Size {
         }
     }
 
-    /// All costs as one number, in the unit of bytes.
+    /// The *work* of the requests: all their costs as one number, in bytes. A publish of 100 bytes to 10 queues is 64 +
+    /// 100 + 10 * 256 = 2,724.
     pub(crate) fn work(self) -> usize {
         self.requests * REQUEST_BYTES + self.bytes + self.copies * COPY_WORK
     }

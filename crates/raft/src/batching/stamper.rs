@@ -1,5 +1,7 @@
-//! Stamps the entries of a leader. The first entry of a term waits until this node has applied everything that earlier
-//! leaders stamped, because only then does it know the queue time.
+//! Gives each entry of a leader its *stamp*: the [queue time](QueueTime) at which it is proposed.
+//!
+//! The first entry of a term waits until this node has applied everything that earlier leaders stamped, because only
+//! then does it know the queue time.
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
@@ -21,7 +23,7 @@ pub(crate) struct Stamper {
 impl Stamper {
     /// The stamp for an entry that is proposed right away.
     pub(crate) async fn stamp(&mut self) -> Millis {
-        // An error means that Raft has ended, and will refuse the entry.
+        // An error means that Raft has ended. It will refuse the entry anyway.
         if self.leadership.has_changed().unwrap_or(false) {
             self.begin_term().await;
         }

@@ -1,10 +1,10 @@
-//! Decides what a node does that has no data, or less than it had: bootstrap a new cluster, or catch up with an
+//! Decides what a node does whose disk is empty or was rolled back: bootstrap a new cluster, or catch up with an
 //! existing one.
 //!
-//! A cluster is bootstrapped only when all its nodes answer that they have no data, and each has noted the cluster id
-//! durably before the first entry is written. So a node that has neither a log nor a note must have lost its disk. It
-//! waits for a leader that is confirmed by a majority without this node. The last entry of that leader's log is the
-//! most that this node can ever have acknowledged.
+//! A cluster is bootstrapped only when all its nodes answer that they have no data, and each has stored the cluster id
+//! durably, as a *note* in its log, before the first entry is written. So a node that has neither a log nor a note must
+//! have lost its disk. It waits for a leader that is confirmed by a majority without this node. The last entry of that
+//! leader's log is the most that this node can ever have acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,30 +25,30 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{LogId, NodeId};
 
-/// A peer that does not answer in this time counts as not asked.
+/// How long to wait for a peer to take part in a bootstrap. After that, the attempt is repeated.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The first and the longest pause between two rounds of questions. Each pause is twice as long as the one before it.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
-/// Log what this node is waiting for after this time, and again each time the interval has doubled.
+/// How long a node waits before it logs what it is waiting for. The interval doubles after each message.
 const LOG_AFTER: Duration = Duration::from_secs(5);
 
-/// A leader contacts its followers far more often than this, even if a few round trips are needed.
+/// How long a lone node waits for a call before it bootstraps. An existing leader would contact it far sooner.
 const LEADER_CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The data status of each other node, if it answered.
 type Answers = BTreeMap<NodeId, Option<DataStatus>>;
 
-/// What to do, given the answers.
+/// The next step of a search, which follows from the peers' answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
-    /// Get all entries up to this one from the leader, before this node counts again.
+    /// Get all entries up to this one from the leader. Until then, this node votes only for nodes that have them.
     CatchUp(Option<LogId>),
     /// No node has data, and this node is the one to bootstrap the cluster.
     Bootstrap,
     Wait,
 }
 
-/// The search for a cluster, of one node.
+/// One node's search for the cluster, or the queue group, that it belongs to.
 pub(crate) struct Discovery {
     peers: Peers,
     group: GroupId,
@@ -90,7 +90,8 @@ impl Discovery {
             guard.until_others_know(false).await;
             tokio::select! {
                 biased;
-                // Another node has bootstrapped the cluster, or an operator has decided.
+                // The search is over if another node has bootstrapped the cluster, or an operator has ordered a
+                // recovery.
                 () = guard.until_others_know(true) => {}
                 found = self.search() => if let Err(error) = found {
                     // The node stops because of this failure.
@@ -164,7 +165,8 @@ impl Discovery {
         }
     }
 
-    /// Where the id of a bootstrap is kept. Only that of the cluster's own group is announced to the peers.
+    /// The holder of the id of a bootstrap. Only the id of the cluster's own group is announced to peers, so other
+    /// groups get a dummy.
     fn own_cluster_id(&self) -> OwnClusterId {
         match self.group {
             GroupId::CLUSTER => self.peers.me.cluster_id.clone(),
@@ -220,7 +222,7 @@ impl Discovery {
         self.elections
             .machine
             .update(|machine, now| machine.defer(now + CANDIDATE_GRACE.get()));
-        // This ends the search.
+        // Marking the log as complete ends the search.
         self.elections.guard.bootstrapped();
     }
 
@@ -275,7 +277,7 @@ impl Discovery {
 /// The node whose log is the one to catch up with.
 fn source_among(answers: &Answers) -> Option<NodeId> {
     let leads = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LeaderLog(_)));
-    // Without a leader, there is only one answer.
+    // Without a leader, a node catches up only in a cluster of two, so there is only one answer.
     answers
         .iter()
         .min_by_key(|(_, held)| !leads(held))

@@ -1,4 +1,4 @@
-//! Bootstrap: how a cluster is created, and how a node with an empty disk rejoins one.
+//! Bootstrap: how a cluster is created, and how a node with an empty disk rejoins its cluster.
 //!
 //! Runs when a node starts without data. It never creates a cluster while any node may have data, and never lets a node
 //! without data count towards a majority.

@@ -1,28 +1,37 @@
-//! The rules of the queue time on one node, as a state machine without clocks and locks.
+//! The arithmetic of the [queue time](super::queue_time) on one node, as a state machine without clocks and locks.
+//!
+//! The estimate is a pair of a queue time and a reading of the monotonic clock, and advances with that clock. A leader
+//! *slews* it towards its wall clock, as NTP does: by at most a thousandth of the time since its last *stamp*, the time
+//! that it wrote into an entry. If the wall clock is an hour ahead and the last stamp is 2 s old, the next stamp is
+//! 2.002 s later.
+//!
+//! A follower learns from the stamps that it applies. A stamp that is ahead of the estimate moves it forward. A stamp
+//! that is behind may just have been applied late, so it moves the estimate back only by what the leader may have
+//! slewed, or by up to four seconds if the leader is new. The estimate is never earlier than the latest stamp.
 
 use std::time::Duration;
 
 /// The wall clock slews the queue time by at most one part in this: 1 ms per second, 86 s per day.
 const SLEW: u32 = 1_000;
-/// At most this much of the time since the last stamp allows slewing. So a wall clock that is wrong for a moment has no
-/// more influence after a quiet night than at any other time.
+/// The most time since the last stamp that counts for slewing. So a wall clock that is wrong for a moment moves the
+/// queue time by at most 10 ms, even after a quiet night.
 const MAX_PULL: Duration = Duration::from_secs(10);
-/// A leader may have applied entries late, and then starts behind the one before it. Nodes that learn of the new leader
-/// go back with it, by no more than this.
+/// The most by which the estimate goes back at the first stamp of a new leader. That leader may have applied entries
+/// late, and then starts behind its predecessor.
 const HANDOVER: Duration = Duration::from_secs(4);
 
 /// The estimate of the queue time. Never earlier than the latest stamp, which the applied state relies on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Estimate {
-    /// The queue time
+    /// The queue time at the moment `elapsed`.
     time: Duration,
-    /// at this reading of the monotonic clock.
+    /// The reading of the monotonic clock that belongs to `time`.
     elapsed: Duration,
-    /// The latest stamp that was given or learned.
+    /// The latest stamp that this node has given or learned.
     latest: Duration,
-    /// The term of the leader that gave it.
+    /// The term of the leader that gave the stamp `latest`.
     pub(super) term: u64,
-    /// The stamp of the entry after which the wall clock was last compared.
+    /// The stamp of the entry after which the queue time was last compared with the wall clock.
     pub(super) compared: Duration,
     pub(super) wall_is_far: bool,
 }
@@ -47,8 +56,9 @@ impl Estimate {
         self.latest
     }
 
-    /// Learns a stamp. If the estimate is later, the entry may just have been applied late. So the estimate goes back
-    /// by no more than a new leader may be behind.
+    /// Adjusts the estimate to the stamp of an applied entry. If the estimate is later, the entry may just have been
+    /// applied late, so the estimate goes back only by what the leader may have slewed, or by [`HANDOVER`] for a new
+    /// leader.
     pub(super) fn learn(&mut self, term: u64, stamp: Duration, elapsed: impl FnOnce() -> Duration) {
         let is_next_leader = term > self.term;
         // A leader learns nothing from its own stamps.
@@ -62,14 +72,15 @@ impl Estimate {
         } else {
             stamp.saturating_sub(self.latest) / SLEW
         };
-        // Stamps that this node gave and that reached no log do not count.
+        // Overwrite `latest` even if it is later: stamps that this node gave in an earlier term may have reached no
+        // log.
         self.latest = stamp;
         self.term = self.term.max(term);
         self.set(now.saturating_sub(back), elapsed);
     }
 
-    /// Takes over the time of the leader of this term. It replaces what was lost by entries that were applied late, and
-    /// covers all earlier terms, however many of them are still to be replayed.
+    /// Adopts the time that the leader of `term` has reported. That makes up for entries that were applied late, and
+    /// covers all earlier terms, so replaying their entries does not set the estimate back.
     pub(super) fn follow(&mut self, term: u64, time: Duration, elapsed: Duration) {
         if term > self.term {
             (self.term, self.latest) = (term, time);
@@ -79,7 +90,7 @@ impl Estimate {
         }
     }
 
-    /// The peers that reported this time have learned from all entries up to this term.
+    /// Advances the estimate to a `time` from peers that have learned from all entries up to `term`.
     pub(super) fn settle(&mut self, term: u64, time: Duration, elapsed: Duration) {
         self.term = self.term.max(term);
         self.latest = self.at(elapsed).max(time);

@@ -11,7 +11,7 @@ use zonemq_wal::{GroupId, Wal};
 use crate::codec::DecodeError;
 use crate::notes::NodeNote;
 
-/// A smaller change of the lag is not worth a write.
+/// The smallest change of the lag that is written to the log.
 const PRECISION_MILLIS: u64 = 20;
 
 /// The lag of one group.
@@ -23,7 +23,7 @@ pub(crate) struct NotedLag {
     pub(crate) millis: i64,
 }
 
-/// The notes of all groups of a node. Clones share them.
+/// The stored lags of all groups of a node. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct LagNotes {
     wal: Wal,

@@ -1,6 +1,6 @@
-//! The queue time, with which leaders stamp entries. It advances with the monotonic clock of the machine, which
-//! includes sleep on Linux. Wall clocks can be set to anything, so they only slew it, by at most one part in a
-//! thousand.
+//! The queue time: the only clock of the state machine. The leader writes it into each entry as its *stamp*. It
+//! advances with the monotonic clock of the machine, which includes sleep on Linux. Wall clocks can be set to anything,
+//! so they only slew it, by at most one part in a thousand.
 //!
 //! A follower learns the time from the entries that it applies, and continues from there when it becomes the leader. A
 //! node that has just started knows only a lower bound: see `clock_sync`.
@@ -21,10 +21,10 @@ use crate::clock::estimate::Estimate;
 use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::wall_clock;
 
-/// How far a leader that this node has not heard may have started behind. More than happens in practice, and less than
-/// its followers go back.
+/// How far behind its predecessor a new leader may have started, as assumed by a node that has not heard of it. This is
+/// more than happens in practice, and less than the four seconds by which its followers go back.
 const MISSED_HANDOVER: Duration = Duration::from_secs(2);
-/// How often the wall clock is compared.
+/// How often the queue time is compared with the wall clock, in order to warn of a wrong clock.
 const COMPARED_EVERY: Duration = Duration::from_secs(1);
 
 /// The queue time as this node knows it. Clones share it.
@@ -36,7 +36,7 @@ struct Shared {
     estimate: Mutex<Estimate>,
     /// Set once the estimate is more than a lower bound.
     is_known: SetOnce<()>,
-    /// From before the start.
+    /// The lag behind the wall clock that was stored before this start.
     noted_lag: Option<NotedLag>,
 }
 
@@ -56,7 +56,7 @@ impl<C: Clock> Clocks for C {
     }
 }
 
-/// What a node reports to its peers about the time.
+/// A node's answer to a peer that asks for the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TimeReply {
     /// The queue time, if the node knows it.
@@ -66,7 +66,7 @@ pub(crate) struct TimeReply {
 }
 
 impl TimeReply {
-    /// The same report, after more time has passed.
+    /// This report as it would read after `passed` more time.
     pub(crate) fn after(self, passed: Duration) -> TimeReply {
         let later = |time: Millis| millis(Duration::from_millis(time.0).saturating_add(passed));
         TimeReply {
@@ -75,7 +75,8 @@ impl TimeReply {
         }
     }
 
-    /// The report of a node that has not heard the latest leader which the peer has followed.
+    /// Moves the reported queue time back by [`MISSED_HANDOVER`], for a node that has not heard of the asking peer's
+    /// latest leader.
     pub(crate) fn of_an_earlier_leader(self) -> TimeReply {
         let earlier =
             |time: Millis| millis(Duration::from_millis(time.0).saturating_sub(MISSED_HANDOVER));
@@ -100,8 +101,8 @@ impl QueueTime {
         self.0.estimate.lock()
     }
 
-    /// The current queue time. Until this node knows it, the wall clock is returned: for display only, never for
-    /// stamps.
+    /// The current queue time. Until this node knows it, the result is at least the wall clock, and is for display
+    /// only.
     pub fn now(&self) -> Millis {
         let now = self.locked().at(self.0.clocks.elapsed());
         millis(if self.is_known() {
@@ -139,7 +140,7 @@ impl QueueTime {
         i64::try_from(ahead).ok()
     }
 
-    /// By how much the queue time is behind the wall clock of this machine, if an operator should know of that.
+    /// How far the queue time is behind the wall clock of this machine, if that is more than a minute.
     pub fn large_lag(&self) -> Option<Duration> {
         let lag = Duration::from_millis(self.wall_clock_ahead_millis()?.try_into().ok()?);
         (lag > wall_clock::MAX_CLOCK_OFFSET).then_some(lag)
@@ -177,12 +178,12 @@ impl QueueTime {
         self.locked().term
     }
 
-    /// This node leads, and stamps entries, from this term on.
+    /// Records that this node leads, and stamps entries, from `term` on.
     pub(crate) fn lead(&self, term: u64) {
         self.locked().term = term;
     }
 
-    /// Learns from the stored snapshot with this latest stamp, at the start.
+    /// At the start, learns the latest stamp of the stored snapshot.
     pub(crate) fn reached(&self, stamp: Millis) {
         self.applied(0, stamp);
     }
@@ -200,12 +201,12 @@ impl QueueTime {
         }
     }
 
-    /// Sets the time that peers have reported, unless the estimate is later already. Stamps of leaders up to this term
-    /// are covered by it.
+    /// Sets the time that peers have reported, unless the estimate is later already, and marks the time as known. It
+    /// covers the stamps of all leaders up to `term`.
     pub(crate) fn settle(&self, term: u64, time: Millis) {
         let time = Duration::from_millis(time.0);
         self.locked().settle(term, time, self.0.clocks.elapsed());
-        // If it is set already, it has the same value.
+        // An error only means that the time was known already.
         let _ = self.0.is_known.set(());
     }
 

@@ -1,4 +1,5 @@
-//! Performs the actions of the state machine on a follower or candidate: timers, requests, and calls to openraft.
+//! Performs the actions of the [election state machine](super::machine) on a follower or candidate: timers, requests,
+//! and calls to openraft.
 
 use std::future::pending;
 
@@ -69,7 +70,7 @@ impl Elections {
         loop {
             match action {
                 Action::BeginRound | Action::EndRound => return,
-                // The other two occur only within `Watch` and `Ask`.
+                // `Continue` and `SetLeaseTimer` occur only within `Watch` and `Ask`.
                 Action::Idle | Action::Continue | Action::SetLeaseTimer(_) => pending().await,
                 Action::AwaitMembership => until_may_lead(&self.raft).await,
                 Action::Watch(until) => {
@@ -140,7 +141,7 @@ impl Elections {
     async fn until_gone(&self, leader: NodeId) -> Action {
         loop {
             self.peers.gone(leader, self.guard.group).await;
-            // In the paper, only its silence reveals that a leader has crashed.
+            // In the Raft paper, which lessons can switch to, only silence reveals that a leader has crashed.
             if holds_paper_elections() {
                 return pending().await;
             }

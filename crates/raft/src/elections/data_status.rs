@@ -12,10 +12,11 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{LogId, NodeId};
 
-/// A peer that does not answer in this time counts as not asked.
+/// How long to wait for a peer's status. After that, it counts as unknown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The codec writes the position of a variant: add new ones at the end only.
+/// A node's answer to the question which data it has of a group. The codec writes the position of a variant, so add new
+/// ones at the end only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DataStatus {
     /// No data, and the node has not taken part in a bootstrap.

@@ -1,4 +1,4 @@
-//! What a leader learns from the replies to its heartbeats: whether it still leads, and who refuses to follow.
+//! Confirms that a node still leads, from the replies to its heartbeats, and tracks the followers that refuse them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,9 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::raft::Raft;
 use crate::types::NodeId;
 
-/// Whether this node leads, has applied everything that was committed before this call, and is followed by a majority
-/// according to requests that were sent at most `max_age` before it. Waits up to `wait`.
+/// Whether this node may answer a read without a log entry: it leads, has applied everything that was committed before
+/// this call, and a majority has accepted requests that it sent at most `max_age` before the call. Waits up to `wait`.
+/// This is Raft's `ReadIndex`, or a lease read if `max_age` is above zero.
 pub(crate) async fn confirm_leadership(raft: &Raft, max_age: Duration, wait: Duration) -> bool {
     if raft.server_metrics().borrow_watched().state != ServerState::Leader {
         return false;

@@ -1,4 +1,5 @@
-//! The timer of a leader: it sends heartbeats or leaves them to its node, and steps down if the state machine says so.
+//! The timer of a leader. It sends heartbeats or [delegates them to its node](super::node_heartbeats), and steps down
+//! if the [election state machine](super::machine) says so.
 //!
 //! openraft's own timer is off. It wakes up five times per heartbeat, which was most of the work of an idle node.
 
@@ -25,7 +26,7 @@ use crate::timing::{IDLE_AFTER, OWN_HEARTBEAT_ONE_IN};
 use crate::types::{LogId, NodeId};
 
 impl Elections {
-    /// Runs until Raft ends.
+    /// Sends heartbeats whenever this node leads. Runs until Raft ends.
     pub(crate) async fn send_heartbeats(
         self,
         mut leadership: watch::Receiver<Leadership>,
@@ -56,7 +57,7 @@ impl Elections {
             let next = delegation
                 .as_ref()
                 .map_or_else(|| of_node.next(1), |it| it.between[1]);
-            // First, because the heartbeat tells the followers whether the group is idle.
+            // Delegate before sending, because the heartbeat tells the followers whether the group is idle.
             of_node.delegate(group, delegation);
             last_sent = Instant::now();
             if self.decide(|machine, view| machine.sends_heartbeat(view))
@@ -80,8 +81,8 @@ impl Elections {
         }
     }
 
-    /// Leaves the next heartbeats to the node, if all followers have answered the last one. The cluster's own group
-    /// does so only once there are queue groups: until then, nodes of earlier releases may take part in it.
+    /// The delegation of the next heartbeats to the node, if all followers have answered the last one. The cluster's
+    /// own group delegates only once there are queue groups: until then, nodes of earlier releases may take part in it.
     fn delegation(
         &self,
         applied: &Applied,
@@ -123,8 +124,8 @@ impl Elections {
         }
     }
 
-    /// Whether a majority has entries after the committed ones. They then wait for slow disks, as they would under any
-    /// other leader.
+    /// Whether a majority has received entries beyond the committed ones. If so, those entries only wait for slow
+    /// disks, as they would under any other leader.
     async fn have_entries_arrived(&self, committed: Option<LogId>) -> bool {
         let asked = self
             .membership

@@ -1,4 +1,4 @@
-//! The leader of a group, as far as this node knows.
+//! Publishes the leader of a group, as far as this node knows it.
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;

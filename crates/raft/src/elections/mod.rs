@@ -5,7 +5,8 @@
 //! has one setting for the election timeout and for the deadline of votes, and the two must not depend on each other.
 //!
 //! These decisions are in `machine`. `campaign`, `heartbeats` and `vote_requests` perform its actions. All times are in
-//! [`timing`]. No vote is requested or given while the lease of a leader lasts.
+//! [`timing`]. Except in a transfer of leadership, no vote is requested or given during a leader's *lease*: a fixed
+//! time after its last message, which lets it answer reads without asking its followers.
 
 mod campaign;
 pub(crate) mod data_status;
@@ -110,9 +111,9 @@ impl Elections {
     }
 }
 
-/// Makes openraft store a vote if Raft's rules allow it, whatever its own lease says, which is far longer than ours.
-/// openraft ignores that lease if the request names the vote that it has. Its metrics may not show that one yet, but its
-/// refusal does.
+/// Makes openraft store a vote if Raft's rules allow it, bypassing openraft's own leader lease, which is far longer
+/// than ours. openraft ignores that lease for a transfer from its current vote. If its metrics do not show that vote
+/// yet, its refusal does, and the request is repeated.
 async fn store_vote(
     raft: &Raft,
     request: &VoteRequest,

@@ -24,15 +24,15 @@ use crate::types::{NodeId, Vote};
 /// The groups in which the sender leads the receiver, each with the vote that has made it the leader.
 pub(crate) type NodeHeartbeat = Vec<(u32, Vote)>;
 
-/// A leader that leaves heartbeats to its node.
+/// A group's request that its node sends heartbeats on its behalf.
 #[derive(Clone, Debug)]
 pub(crate) struct Delegation {
     pub(crate) vote: Vote,
     pub(crate) followers: Vec<NodeId>,
     /// Whether the group has had no entries for a while.
     pub(crate) is_idle: bool,
-    /// The moments at which the group sends its own heartbeats. The node stops by itself at the second one, so a group
-    /// that hangs does not seem alive.
+    /// The times of the group's last own heartbeat and of its next one. The node sends only in between, so a group that
+    /// hangs does not seem alive.
     pub(crate) between: [Instant; 2],
 }
 
@@ -51,8 +51,8 @@ impl NodeHeartbeats {
         }
     }
 
-    /// The next moment for heartbeats, if it is one in `beats`. All groups use the same moments, so the node wakes up
-    /// once, and each peer gets one packet.
+    /// The next multiple of `beats` heartbeat intervals since the node's start. All groups use the same times, so the
+    /// node wakes up once, and each peer gets one packet.
     pub(crate) fn next(&self, beats: u64) -> Instant {
         let interval = beats * millis(HEARTBEAT_INTERVAL.get());
         let passed = millis(self.started.elapsed()) / interval;
@@ -91,7 +91,7 @@ impl NodeHeartbeats {
                 let message = codec::encode(&heartbeat).into();
                 peers.call(peer, Service::NodeHeartbeat, GroupId::CLUSTER, message)
             });
-            // The answers say nothing. A peer that is gone is noticed by the heartbeats of the groups.
+            // The answers carry no information. A peer that is gone is noticed by the heartbeats of the groups.
             let _ = timeout_at(now, join_all(calls)).await;
         }
     }

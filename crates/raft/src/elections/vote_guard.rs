@@ -30,10 +30,10 @@ use crate::types::LogId;
 /// Guards the votes of one group on this node. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct VoteGuard {
-    /// The state without the latest reports of peers: see [`VoteGuard::seen`].
+    /// The completeness without the latest reports of peers, which [`VoteGuard::seen`] adds.
     completeness: Arc<watch::Sender<Completeness>>,
     disk_times: DiskTimes,
-    /// The cluster id in the note. Locked while a note is written.
+    /// The cluster id in the group's [`Note`] in the log. Also serves as the lock under which notes are written.
     cluster_id: Arc<Mutex<Option<ClusterId>>>,
     is_closed: Arc<AtomicBool>,
     pub(crate) group: GroupId,
@@ -50,8 +50,8 @@ pub(crate) enum VoteGuardError {
 }
 
 impl VoteGuard {
-    /// Checks what was recovered. If entries are lost, that fact is durable when this returns. `last` is the last entry
-    /// that exists.
+    /// Determines the completeness from the recovered log. If entries are lost, that fact is durable when this returns.
+    /// `last` is the last entry that exists.
     pub(crate) async fn find(
         group: GroupId,
         wal: Wal,
@@ -107,12 +107,12 @@ impl VoteGuard {
         Ok(guard)
     }
 
-    /// The current state.
+    /// How complete this node's copy of the log is now.
     pub(crate) fn completeness(&self) -> Completeness {
         self.seen(*self.completeness.borrow())
     }
 
-    /// A rollback that a peer has just reported counts at once.
+    /// Adjusts a stored `completeness` by a rollback that a peer has just reported, which must count at once.
     fn seen(&self, completeness: Completeness) -> Completeness {
         if completeness != Completeness::Empty && self.disk_times.is_rolled_back_for(self.group) {
             Completeness::RolledBack
@@ -121,12 +121,12 @@ impl VoteGuard {
         }
     }
 
-    /// Notifies of changes.
+    /// Subscribes to changes of the completeness.
     pub(crate) fn changes(&self) -> watch::Receiver<Completeness> {
         self.completeness.subscribe()
     }
 
-    /// The state, once the peers were asked.
+    /// Waits until the peers were asked, and returns the completeness.
     pub(crate) async fn known_completeness(&self) -> Completeness {
         let mut completeness = self.completeness.subscribe();
         let known = completeness
@@ -144,7 +144,8 @@ impl VoteGuard {
         let _ = complete.await;
     }
 
-    /// Waits until it is known which entries are missing, or until that is unknown again.
+    /// With `is_known`, waits until the copy is neither empty nor rolled back. Without, waits until it is one of the
+    /// two.
     pub(crate) async fn until_others_know(&self, is_known: bool) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
@@ -166,8 +167,8 @@ impl VoteGuard {
         Ok(())
     }
 
-    /// Notes durably that this node, which has no data, takes part in a bootstrap. Returns `false` if it belongs to
-    /// another cluster already.
+    /// Notes durably that this node, which has no data, takes part in the bootstrap of the cluster `id`. Returns
+    /// `false` if it belongs to another cluster already.
     pub(crate) async fn take_part(&self, id: ClusterId) -> Result<bool, WalFailed> {
         let mut cluster_id = self.cluster_id.lock().await;
         match *cluster_id {
@@ -182,12 +183,12 @@ impl VoteGuard {
         }
     }
 
-    /// On the node that bootstraps the cluster: all others have noted it.
+    /// Marks the log as complete on the node that bootstraps the cluster, once all others have noted the cluster's id.
     pub(crate) fn bootstrapped(&self) {
         self.completeness.send_replace(Completeness::Complete);
     }
 
-    /// Notes durably that entries up to this one are missing, or that nothing is missing.
+    /// Notes durably that entries up to `until` are missing, or with `None` that nothing is missing.
     pub(crate) async fn set_missing(&self, until: Option<LogId>) -> Result<(), WalFailed> {
         let _noting = self.cluster_id.lock().await;
         if self.is_closed.load(Relaxed) {
@@ -269,8 +270,8 @@ impl VoteGuard {
         }
     }
 
-    /// Finds out whether a log that seems complete is so. Lost entries can be back without a leader: from the peers, or
-    /// because an operator has restored the file.
+    /// Asks the peers whether a log that seems complete really is. That includes a log whose lost entries are back
+    /// without a leader: from the peers, or because an operator has restored the file.
     async fn check_at_start(
         &self,
         log: &LogStore,
@@ -331,7 +332,7 @@ impl VoteGuard {
     async fn complete_again(&self) -> Result<(), WalFailed> {
         self.set_missing(None).await?;
         let complete = "the log is complete again: this node votes without restrictions";
-        // Each move of a queue group ends here.
+        // For queue groups, this is no warning: each move of a replica ends here.
         match self.group {
             GroupId::CLUSTER => tracing::warn!(group = 0, "{complete}"),
             GroupId(group) => tracing::info!(group, "{complete}"),

@@ -1,4 +1,5 @@
-//! Passes the messages of leaders and candidates to the state machine, and stores the votes that it gives.
+//! Passes the messages of leaders and candidates to the [election state machine](super::machine), and stores the votes
+//! that it gives.
 
 use openraft::async_runtime::WatchReceiver;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -51,7 +52,8 @@ impl Elections {
         let request = match self.decide(|machine, view| machine.vote(view, request)) {
             Ok(request) => request,
             Err(refusal) => {
-                // In the paper, a node moves to any later term that it hears of, even if it refuses the candidate.
+                // In the Raft paper, a node moves to any later term that it hears of, even if it refuses the
+                // candidate.
                 if is_injected(Bug::NoPreVote) && term > refusal.response.vote.leader_id.term {
                     cast_vote(&self.raft, &self.log, Vote::new(term, NO_NODE)).await;
                 }
@@ -68,7 +70,8 @@ impl Elections {
         Ok(Ballot::of_openraft(response, &request))
     }
 
-    /// Waits until the peers were asked whether this node has lost entries.
+    /// Fails if this node has lost entries that the candidate may lack. First waits until the peers were asked about
+    /// such a loss.
     async fn check_log(&self, request: &VoteRequest) -> Result<(), NoVote> {
         let completeness = self.guard.known_completeness().await;
         if completeness.votes_for(request.last_log_id) {

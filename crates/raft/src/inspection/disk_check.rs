@@ -8,7 +8,7 @@ use crate::storage::entry;
 use crate::storage::location_list::LocationList;
 use crate::types::NodeId;
 
-/// What could be read.
+/// The result of reading all stored data of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskCheck {
     /// The number of entries that are not purged.
@@ -18,7 +18,7 @@ pub struct DiskCheck {
     /// The hash of all bodies and their locations. Nodes with the same messages have the same hash if everything can be
     /// read.
     pub contents_hash: u32,
-    /// What is needed and cannot be read.
+    /// A description of each entry or body that is needed and cannot be read.
     pub problems: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl Group {
         self.peers().me.disk_times.until_reported(peer).await;
     }
 
-    /// The disk times that were reported to peers so far.
+    /// The disk times that were reported to peers so far. Peers detect a rolled back disk by them.
     pub fn reported_disk_times(&self) -> ReportedDiskTimestamps {
         self.peers().me.disk_times.reported_so_far()
     }

@@ -14,7 +14,7 @@ use crate::group::Group;
 use crate::storage::entry::decode_batch;
 use crate::types::LogEntry;
 
-/// How many bytes are read, from the end of the log backwards.
+/// A search stops once it has read this many bytes, from the end of the log backwards.
 const MAX_BYTES: usize = 64 << 20;
 const ENTRIES_AT_ONCE: u64 = 500;
 
@@ -22,7 +22,7 @@ const ENTRIES_AT_ONCE: u64 = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct FoundMessage {
-    /// The stamp of its entry.
+    /// The queue time of the message's log entry.
     pub at: Millis,
     pub to: Destination,
     /// The id that the sender was given. The copies in the queues of a topic have ids of their own.
@@ -30,7 +30,7 @@ pub struct FoundMessage {
     /// The location of the body, which all copies share.
     pub location: ContentLocation,
     pub content: Content,
-    /// Whether it was published in another group, and came through a channel.
+    /// Whether the message was published in another group, which has delivered it to this one.
     pub is_from_channel: bool,
     request: RequestId,
     place_in_request: usize,
@@ -49,13 +49,13 @@ pub enum Destination {
 pub struct LogSearch {
     /// The messages, in the order of the log.
     pub found: Vec<FoundMessage>,
-    /// The stamp of the first entry that was searched.
+    /// The queue time of the oldest entry that was searched.
     pub since: Option<Millis>,
 }
 
 impl Group {
-    /// Searches the last entries of the log, and returns the latest `most` messages for which `is_wanted` is true. The
-    /// callback may decrypt the body.
+    /// Searches up to `entries` entries at the end of the log, and returns the latest `most` messages for which
+    /// `is_wanted` is true. The callback may decrypt the body.
     pub async fn search_sent_messages(
         &self,
         entries: u64,
@@ -97,8 +97,7 @@ impl Group {
     }
 }
 
-/// Adds the messages that an entry sends, and returns its size. A compacted entry has only the messages that are still
-/// held.
+/// Adds the wanted messages that an entry sends to `past`, and returns the size of the entry.
 fn collect_matches(
     entry: &LogEntry,
     is_wanted: &impl Fn(MessageId, &mut Content) -> bool,
@@ -149,7 +148,7 @@ fn contents_of(command: Command) -> Vec<(Option<Destination>, Option<MessageId>,
             messages.into_iter().map(sent).collect()
         }
         Command::Publish { topic, messages } => {
-            // Texts for web endpoints alone are not messages.
+            // A text that is only for HTTP endpoints is not a message.
             let to = || Destination::Topic(TopicKey::clone(&topic));
             let published = |it: Publication| (it.is_message().then(to), None, it.message.content);
             messages.into_iter().map(published).collect()

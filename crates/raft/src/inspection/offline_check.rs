@@ -24,13 +24,13 @@ const READ_BYTES: usize = 4 << 20;
 pub struct StoredGroup {
     /// The term of the latest vote, and the candidate.
     pub vote: Option<(u64, NodeId)>,
-    /// The last entry in the snapshot.
+    /// The index of the last entry in the snapshot.
     pub snapshot: Option<u64>,
-    /// The first and the last entry in the log.
+    /// The indexes of the first and the last entry in the log.
     pub entries: Option<(u64, u64)>,
     /// The nodes of the cluster and their addresses, after all stored entries are applied.
     pub members: Vec<(NodeId, NodeAddresses)>,
-    /// The number of queue groups of the cluster, if this is its own group.
+    /// The number of queue groups of the cluster. Only the cluster's own group knows it.
     pub queue_groups: usize,
     /// The queues and their number of messages, after all stored entries are applied.
     pub queues: Vec<(QueueKey, u64)>,
@@ -47,15 +47,15 @@ pub enum StoredProblem {
     /// Entries are missing that this node may have acknowledged.
     #[error("the log ends with entry {}, although entry {last} had been written", shown(*whole))]
     EntriesLost {
-        /// The last entry before the gap.
+        /// The index of the last entry before the gap.
         whole: Option<u64>,
-        /// The last entry that existed.
+        /// The index of the last entry that had been written.
         last: u64,
     },
-    /// Raft cannot use entries that follow a missing one.
+    /// This many intact entries follow a missing one, so Raft cannot use them.
     #[error("{0} intact entries follow the damage, and are kept until a peer replaces them")]
     EntriesAfterGap(usize),
-    /// The node takes the vote from the end mark when it starts.
+    /// The log has lost the latest vote. When the node starts, it takes the vote from the log's end mark.
     #[error("the log has lost the latest vote, which only the end mark still has")]
     VoteLost,
     /// An earlier process has lost entries, and they are still missing.
@@ -63,7 +63,7 @@ pub enum StoredProblem {
         "this node lost entries up to {0} earlier, and does not vote without restrictions until they are restored"
     )]
     MissingEntries(u64),
-    /// Without a snapshot, the effect of the purged entries is unknown.
+    /// The snapshot is missing or unusable, so the effect of the purged entries is unknown.
     #[error("the snapshot cannot be used: {0}")]
     Snapshot(String),
     /// An entry cannot be decoded.
@@ -188,7 +188,7 @@ impl StoredGroup {
         Ok(purged)
     }
 
-    /// Applies the entries behind the snapshot, as if all of them were committed.
+    /// Applies the entries after the snapshot, as if all of them were committed.
     async fn apply_entries<W: World>(
         &mut self,
         log: &OfflineLog<W>,

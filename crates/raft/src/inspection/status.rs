@@ -18,7 +18,7 @@ use crate::types::{LogId, NO_NODE, NodeId};
 pub enum CopyState {
     /// Nothing is missing.
     Complete,
-    /// Nothing is there: the disk is new or was emptied, and no leader has sent data yet.
+    /// The disk is new, was emptied or was rolled back, and no leader has sent data yet.
     Empty,
     /// Some entries are missing, and the leader is sending them.
     Filling {
@@ -27,7 +27,7 @@ pub enum CopyState {
     },
 }
 
-/// Where a node stands in a group.
+/// A node's role and progress in a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct GroupStatus {
@@ -41,21 +41,21 @@ pub struct GroupStatus {
     /// On a follower: whether the leader was heard recently and can be reached. If not, requests to this node are not
     /// answered.
     pub hears_leader: Option<bool>,
-    /// How complete its log is.
+    /// How complete the node's log is.
     pub copy: CopyState,
-    /// The last entry of its log.
+    /// The index of the last entry in the node's log.
     pub last_log_index: u64,
-    /// The last committed entry that it knows.
+    /// The index of the last entry that the node knows to be committed.
     pub committed_index: u64,
-    /// Whether it has learned since its start what is committed. Until then `committed_index` is the last applied
+    /// Whether the node has learned the commit index since its start. Until then, `committed_index` is the last applied
     /// entry.
     pub knows_committed: bool,
     pub applied_index: u64,
-    /// The last entry in its snapshot.
+    /// The index of the last entry in the node's snapshot.
     pub snapshot_index: u64,
     /// The term of the latest durable vote.
     pub vote_term: u64,
-    /// The term of the last committed entry that it knows.
+    /// The term of the entry at `committed_index`.
     pub committed_term: u64,
     /// The term of the last applied entry.
     pub applied_term: u64,
@@ -143,14 +143,14 @@ impl Group {
         (metrics.state == ServerState::Leader).then_some(metrics.current_term)
     }
 
-    /// On the leader: whether the replica on this node has responded recently.
+    /// On the leader: whether the replica on `node` has responded recently.
     pub fn answers(&self, node: NodeId) -> bool {
         self.peers().answers_within(node, QUORUM_LEASE.get())
             && !self.service().heartbeat_replies.is_refused_by(node)
     }
 
-    /// On the leader: whether a reply to this node would arrive, as far as can be known. A node that is cut off does
-    /// not close its connections.
+    /// On the leader: whether a reply to `node` would arrive, judged by its recent responses. Open connections prove
+    /// nothing, since a node that is cut off does not close them.
     pub fn can_reach(&self, node: NodeId) -> bool {
         if node == self.me() {
             true
@@ -169,7 +169,8 @@ impl Group {
         all.filter(move |node| leads && *node != self.me() && !self.answers(*node))
     }
 
-    /// With a slow disk, a follower's Raft messages are late. Its connection shows that it is alive.
+    /// Whether a majority responds on its connections. With a slow disk, a follower's Raft messages are late although
+    /// it is alive.
     fn is_answered_by_majority(&self, members: &GroupMembers) -> bool {
         let me = self.me();
         members.is_majority(|node| node == me || self.answers(node))

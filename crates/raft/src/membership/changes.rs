@@ -1,5 +1,8 @@
 //! Changes the members of a group step by step. Each step leaves a group that works, and the next step follows from the
 //! current membership alone. So a new leader can continue a change that the previous one has begun.
+//!
+//! New nodes are added as learners, all voters are then changed in one step by Raft's joint consensus, and former
+//! members are removed last. [`Step::next`] is the pure decision.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +19,7 @@ use crate::members::GroupMembers;
 use crate::members::members_in;
 use crate::types::NodeId;
 
-/// A change commits two entries. If that takes longer, the leader cannot reach a majority.
+/// How long a change may take. It commits two entries, so after this time the leader probably reaches no majority.
 const CHANGED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The members that a group should have.
@@ -39,9 +42,9 @@ pub enum Step {
     AddLearner(NodeId),
     /// Wait until these learners have caught up with the leader.
     WaitFor(BTreeSet<NodeId>),
-    /// Transfer leadership to one of these: the leader is about to lose its vote, or has lost it.
+    /// Transfer leadership to one of these nodes, because the leader is about to lose its vote, or has lost it.
     HandOver(BTreeSet<NodeId>),
-    /// Make these the voters.
+    /// Make these nodes the voters.
     ChangeVoters(BTreeSet<NodeId>),
     /// Wait until these nodes, which are to be removed, have finished their requests.
     LetFinish(BTreeSet<NodeId>),
@@ -51,10 +54,10 @@ pub enum Step {
 /// Why a step has failed. It is retried.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
-    /// Raft has refused it, or another node leads.
+    /// Raft has refused the change, or another node leads.
     #[error("the members cannot be changed now: {0}")]
     Refused(String),
-    /// No majority has accepted it yet.
+    /// No majority has accepted the change yet.
     #[error("the change of members waits for a majority")]
     Slow,
 }
@@ -139,7 +142,7 @@ impl Group {
         }
     }
 
-    /// Removed voters stay as learners, so that they learn of the change.
+    /// Changes the membership. Removed voters stay as learners, so that they learn of the change.
     async fn change(&self, change: ChangeMembers<NodeId, EmptyNode>) -> Result<(), ChangeError> {
         // Another leader may have changed the membership in the meantime.
         let latest = self.raft().server_metrics();

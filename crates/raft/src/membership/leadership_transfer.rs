@@ -17,8 +17,8 @@ impl Group {
         self.hand_over_to(|_| true).await;
     }
 
-    /// If this node leads, transfers leadership to one of the voters that may lead, the one with the most complete log.
-    /// Returns whether it has taken over.
+    /// If this node leads, transfers leadership to the voter with the most complete log among those for which
+    /// `may_lead` is true. Returns whether another node has taken over.
     ///
     /// Meanwhile this node accepts no writes and sends no heartbeats. The successor waits up to 0.6 s until it has all
     /// of this node's log. The transfer is given up after two seconds, or if the successor has stopped, as when a whole
@@ -40,7 +40,7 @@ impl Group {
         let me = self.me();
         let mut leadership = self.leadership();
         let began = (metrics.current_term, Instant::now());
-        // An earlier attempt in this term has already stopped the writes.
+        // Keep the time of an earlier attempt in this term, which has already stopped the writes.
         self.transfer.send_modify(|known| {
             *known = known.filter(|it| it.0 == began.0).or(Some(began));
         });
@@ -66,8 +66,8 @@ impl Group {
         }
     }
 
-    /// Whether nobody has taken over from the leader of this term. It accepts no more writes, and since it sends no
-    /// heartbeats, it does not learn which followers are left.
+    /// Whether this node's transfer of leadership in `term` has timed out. It then accepts no more writes, and since it
+    /// sends no heartbeats, it does not learn which followers are left.
     pub(crate) fn has_failed_to_hand_over(&self, term: u64) -> bool {
         (self.transfer.borrow())
             .is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)

@@ -22,15 +22,15 @@ pub fn is_replica(log: &RecoveredGroup) -> bool {
 }
 
 impl Group {
-    /// Stops the replica and drops its data. The group must have committed a membership without this node, and the
-    /// entry `committed`. Returns the log with which the group can be started again.
+    /// Stops the replica and drops its data. The group must have committed a membership without this node, and all
+    /// entries up to the index `committed`. Returns the log with which the group can be started again.
     pub async fn remove_replica(&self, committed: u64) -> io::Result<RecoveredGroup> {
         let (group, host) = (self.id(), self.host());
         host.served.set(group, None);
         self.service().guard.close().await;
         self.stop().await;
         let last = self.service().log.last().map_or(0, |last| last.index);
-        // Its term is not known. With the lowest one, every later snapshot replaces it.
+        // The entry's term is not known. With term 0, every later snapshot replaces it.
         let purged = LogId::new_term_index(0, committed.max(last));
         let (index, payload) = (purged.index, codec::encode(&purged).into());
         let records = vec![
@@ -70,7 +70,8 @@ impl Group {
 }
 
 impl Host {
-    /// Lets go of all full segments for a group that does not run here. It must be repeated for the current segment.
+    /// Releases all sealed log segments for a group that does not run here. The current segment needs another call once
+    /// it is sealed.
     pub fn release_segments(&self, group: GroupId) {
         let nothing = LiveData {
             through: u64::MAX,

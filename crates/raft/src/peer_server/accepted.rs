@@ -1,4 +1,5 @@
-//! The connections that a node has accepted on its peer port, and which of them gives way to a new one.
+//! Tracks the connections that a node has accepted on its peer port, and chooses which to close when there are too
+//! many.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -21,10 +22,11 @@ impl Accepted {
         self.0.push((task, greeted));
     }
 
-    /// Ends the oldest connection of a peer that has more than it uses, or else the oldest one without a greeting.
+    /// Closes the oldest connection of a peer that has more than one for each kind of traffic, or else the oldest one
+    /// without a greeting.
     ///
-    /// A peer has more if it has given some up while the network dropped its packets. They would otherwise keep it out
-    /// until they time out.
+    /// A peer has too many if it has given some up while the network dropped its packets. They would otherwise keep it
+    /// out until they time out.
     pub(super) fn end_one(&mut self) {
         let peers: Vec<Option<NodeId>> =
             self.0.iter().map(|(_, peer)| peer.get().copied()).collect();

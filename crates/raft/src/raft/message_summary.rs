@@ -1,4 +1,4 @@
-//! Adds to the [trace of messages](crate::message_trace) what a vote request, an append or a reply says.
+//! Adds summaries of vote requests, appends and replies to the [trace of messages](crate::message_trace).
 
 use zonemq_recording::{EventKind, Objection, Recorder, RpcSummary};
 
@@ -6,7 +6,7 @@ use crate::transport::frame::Service;
 use crate::transport::message_trace::TARGET;
 use crate::types::{AppendRequest, NodeId, VoteRequest};
 
-/// Describes the next request to this peer.
+/// Records a summary of the append that is about to be sent to `peer`.
 pub(crate) fn about_append(
     recorder: &Recorder,
     peer: NodeId,
@@ -23,7 +23,7 @@ pub(crate) fn about_append(
     about(recorder, peer, service, false, says);
 }
 
-/// Describes the next request to this peer.
+/// Records a summary of the vote request that is about to be sent to `peer`.
 pub(crate) fn about_vote(
     recorder: &Recorder,
     peer: NodeId,
@@ -38,7 +38,7 @@ pub(crate) fn about_vote(
     about(recorder, peer, service, false, says);
 }
 
-/// Describes the next reply to this peer: that it gets a vote, or why its request or its entries are refused.
+/// Records a summary of the next reply to `peer`: that it gets a vote, or `why` its request or its entries are refused.
 pub(crate) fn about_reply(
     recorder: &Recorder,
     peer: NodeId,

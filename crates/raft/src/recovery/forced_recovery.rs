@@ -18,7 +18,7 @@ use crate::types::{
     AppendRequest, LogId, Membership, NO_NODE, SKIPPED_TERMS, StoredMembership, Vote,
 };
 
-/// Lost nodes may have used more indexes than the remaining ones know.
+/// The number of indexes that a recovery skips, because lost nodes may have used more than the remaining ones know.
 const SKIPPED_INDEXES: u64 = 1_000_000;
 
 /// Why a group does not continue from this replica.
@@ -27,7 +27,7 @@ pub enum ContinueError {
     /// An earlier call has not ended yet.
     #[error("it is being recovered")]
     Busy,
-    /// The group needs no recovery any more.
+    /// The group has a leader again, and needs no recovery.
     #[error("it has a leader again")]
     HasLeader,
     /// Raft or the disk has failed.
@@ -91,7 +91,8 @@ impl Group {
         raft.trigger().elect(false).await.map_err(failed)
     }
 
-    /// Follows the leader with this vote, which declares all entries as committed. Returns the state after them.
+    /// Commits the log up to `last`, by passing openraft an append of a made-up leader with this `vote`. Returns the
+    /// resulting state.
     async fn commit_own_log(
         &self,
         vote: Vote,

@@ -13,7 +13,8 @@ use crate::group::Group;
 use crate::repair::log_damage::KeepError;
 use crate::types::{LogId, NodeId};
 
-/// Nodes that were started a moment ago need this long to connect, also on a busy machine.
+/// How long to wait for the named node. One that was started a moment ago connects within this time, even on a busy
+/// machine.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
@@ -28,13 +29,13 @@ pub enum RecoveryError {
         "n{0} leads, and a majority follows it: nothing is lost, and the leader is sending this node its data"
     )]
     Led(NodeId),
-    /// That node has no data to continue from.
+    /// The named node has no data to continue from.
     #[error("n{0} has no data")]
     Empty(NodeId),
-    /// That node must say how far its log goes.
+    /// The named node does not answer, so the end of its log is unknown.
     #[error("n{0} does not answer: start it first")]
     Silent(NodeId),
-    /// That node is a learner, which cannot lead or vote.
+    /// The named node is a learner, which cannot lead or vote.
     #[error("n{0} has a copy, but no vote: `zonemq recover --copy` lets a voter continue from it")]
     NoVote(NodeId),
     /// No running node has data of this queue group.
@@ -87,7 +88,7 @@ impl Group {
         }
         let from = self.source(from, &answers)?;
         let missing_until = if from == self.me() {
-            // No node relies on more than this log has.
+            // This node's own log counts as complete from now on, provided that it has any entry.
             self.service()
                 .log
                 .last()
@@ -108,7 +109,8 @@ impl Group {
         Ok(guard.set_missing(missing_until).await?)
     }
 
-    /// The node whose data counts.
+    /// The node whose data counts: the `named` one, or for a queue group of which that has no data, the one with the
+    /// most recent log.
     fn source(
         &self,
         named: NodeId,

@@ -31,8 +31,7 @@ pub enum PromoteError {
     Log(#[from] WalFailed),
 }
 
-/// Prepares the stored data so that this voter continues from it when it is started on it. `stored` was read from the
-/// same log.
+/// Prepares a learner's stored data so that the node `voter` can be started on it. `stored` was read from the same log.
 pub async fn promote_copy<W: World>(
     world: &W,
     log: Options,

@@ -15,10 +15,10 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{LogId, NodeId};
 
-/// The node that asks does not vote yet, so a cluster may be without a leader for this long.
+/// How long a starting node waits for its peers. It is short, because the node does not vote until then.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What a node knows about the log of a peer.
+/// A node's answer to a peer that asks what it has acknowledged.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct AcknowledgedReply {
     /// The last entry that the peer has acknowledged as durable. Only a node that has led knows one.
@@ -39,7 +39,7 @@ impl Acknowledged {
         *most = (*most).max(last);
     }
 
-    /// Returns what this peer has acknowledged.
+    /// The last entry that `peer` has acknowledged to this node.
     pub(crate) fn of(&self, peer: NodeId) -> AcknowledgedReply {
         let known = self.0.lock();
         AcknowledgedReply {
@@ -47,7 +47,7 @@ impl Acknowledged {
         }
     }
 
-    /// The peers that have acknowledged more than this one.
+    /// The peers that have acknowledged more entries than `peer`.
     pub(crate) fn ahead_of(&self, peer: NodeId) -> Vec<NodeId> {
         let known = self.0.lock();
         let last = known.get(&peer);

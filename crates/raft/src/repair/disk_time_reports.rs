@@ -17,7 +17,8 @@ use crate::types::NodeId;
 
 /// The interval of the reports while the log grows. A rollback by less than this may not be detected.
 const SECONDS_BETWEEN: usize = 10;
-/// A new peer begins the interval again, so the others get their report early, unless the last one is this recent.
+/// The least time between two reports to one peer. A newly met peer starts a round of reports early, which skips peers
+/// with a report this recent.
 const RECENT: Duration = Duration::from_secs(1);
 /// A peer that does not answer in this time gets another report later.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,7 +32,8 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
         let mut due = met.borrow_and_update().clone();
         let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= RECENT;
         due.retain(|peer| informed.borrow().get(peer).is_none_or(is_outdated));
-        // Another process with the id of this node may have asked whether this one runs.
+        // Skip removed nodes, and this node's own id: another process with that id may have connected to check for
+        // duplicates.
         due.retain(|peer| *peer != peers.me.node && !peers.me.security.was_removed(*peer));
         for sent in join_all(due.into_iter().map(|peer| inform(&peers, peer))).await {
             match sent {
@@ -63,7 +65,7 @@ async fn inform(peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed
         };
         return Ok(send_time(peers, peer, time).await.then_some(peer));
     }
-    // First make sure that the peer has the previous one, which may be from an earlier process.
+    // First make sure that the peer has the previous disk time, which may be from an earlier process.
     if let Some(previous) = times.unconfirmed(peer)
         && !send_time(peers, peer, previous).await
     {

@@ -2,6 +2,9 @@
 //!
 //! Usually a leader sends the rest again. But if most logs are damaged, none of them can lead, although each entry may
 //! have an intact copy. The log knows the term and index of what it lacks, and these identify an entry on any node.
+//!
+//! This follows the idea of protocol-aware recovery (Alagappan et al., 2018). The repair is all or nothing: everything
+//! from the first gap on is written again in one append, or the log stays as it is.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -20,12 +23,13 @@ use crate::types::{LogId, NodeId};
 
 /// A reply takes no further entry above this size.
 const REPLY_BYTES: usize = 2 << 20;
-/// What an entry needs in memory beside its payload.
+/// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 64;
-/// An appended entry replaces all later ones, so everything after the first gap is written at once. A longer rest is
-/// left to a leader.
+/// The most bytes that a repair writes. An appended entry replaces all later ones, so everything after the first gap is
+/// written at once. A longer rest is left to a leader.
 const MAX_REWRITTEN_BYTES: u64 = 256 << 20;
-/// A node answers no peer while it waits for entries. So each waits this much longer than the one with the next lower id.
+/// How long a node waits for entries, multiplied by its rank among the node ids. A node answers no peer while it waits,
+/// so the nodes must give up at different times.
 const TURN: Duration = Duration::from_secs(1);
 const MAX_TURNS: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -36,10 +40,11 @@ pub(crate) struct EntriesRequest {
     pub(crate) indexes: Range<u64>,
 }
 
-/// The term and the stored bytes of the first of them, as far as they can be read.
+/// The term and the stored bytes of each requested entry, from the first one up to one that cannot be read or does not
+/// fit.
 pub(crate) type EntriesReply = Vec<(u64, Bytes)>;
 
-/// Answers a request, also with entries that follow a gap here.
+/// Reads entries for a peer's [`EntriesRequest`], including entries that follow a gap in this node's log.
 pub(crate) async fn read(wal: &Wal, group: GroupId, indexes: Range<u64>) -> EntriesReply {
     let (mut reply, mut bytes) = (Vec::new(), 0);
     for index in indexes {
@@ -110,7 +115,8 @@ impl EntryRepair<'_> {
         last.map_or(0, |last| last + 1)
     }
 
-    /// All entries from the first gap on, if they have at most `limit` bytes.
+    /// All entries from the first gap up to `last`, from this node and its peers. `None` if one is not found, or they
+    /// exceed `limit` bytes.
     async fn collect(&self, last: u64, limit: u64) -> Option<Vec<Record>> {
         let (group, intact) = (self.group, &self.log.after_gap);
         let (mut records, mut bytes) = (Vec::new(), 0);
@@ -141,7 +147,7 @@ impl EntryRepair<'_> {
         Some(records)
     }
 
-    /// The first entries of a gap, from the peer that delivers some first.
+    /// Asks all peers for the entries of a gap, and returns the first usable reply, which may cover only its beginning.
     async fn ask_all(&self, gap: Range<u64>) -> Option<EntriesReply> {
         let nodes = self.peers.nodes();
         let earlier = nodes
@@ -171,7 +177,7 @@ impl EntryRepair<'_> {
         }
     }
 
-    /// Keeps the entries from `first` on as long as they are those of this log. `None` if there are none.
+    /// Truncates `entries`, which begin at the index `first`, to those whose terms match this log. `None` if none does.
     fn verified(&self, first: u64, mut entries: EntriesReply) -> Option<EntriesReply> {
         let ids = (first..)
             .zip(&entries)

@@ -1,4 +1,5 @@
-//! Damage that no peer has repaired yet: what a recovery would give up, and the copy of the files that it keeps.
+//! Describes damage to the log that no peer has repaired yet, and copies the damaged files before a recovery gives up
+//! their data.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,20 +12,20 @@ use crate::snapshots::transfer::SnapshotReceiver;
 use crate::storage::content_repair::ContentRepair;
 use crate::types::LogId;
 
-/// What a damaged log has lost.
+/// The extent of the damage to a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogDamage {
-    /// The last entry that it is known to have had.
+    /// The index of the last entry that the log is known to have had.
     pub last_index: u64,
     /// How many entries are intact, but of no use because they follow a damaged one.
     pub intact_entries: u64,
-    /// How many messages in its snapshot have lost their bodies.
+    /// How many messages in the snapshot have lost their bodies.
     pub missing_bodies: u64,
-    /// Whether it may have had later entries as well.
+    /// Whether the log may have had entries after `last_index` as well.
     pub is_end_unknown: bool,
 }
 
-/// The one copy that a process makes of the files of all its groups.
+/// The copy of the files of all groups, which a process makes at most once.
 #[derive(Debug)]
 pub(crate) struct KeptFiles {
     name: String,
@@ -32,7 +33,7 @@ pub(crate) struct KeptFiles {
 }
 
 impl KeptFiles {
-    /// `started` is in milliseconds since the Unix epoch.
+    /// Names the copy after the start of the process, `started`, in milliseconds since the Unix epoch.
     pub(crate) fn new(started: u64) -> Arc<KeptFiles> {
         Arc::new(KeptFiles {
             name: format!("before-recovery-{started}"),
@@ -45,7 +46,7 @@ impl KeptFiles {
 #[derive(Debug)]
 pub(crate) struct DamagedLog {
     pub(crate) damage: LogDamage,
-    /// The last usable entry at that time.
+    /// The last usable entry when the group started.
     pub(crate) last: Option<LogId>,
     /// The folder with the log and the snapshots.
     store: PathBuf,
@@ -85,7 +86,7 @@ impl DamagedLog {
     pub(crate) async fn keep(&self, files: &SnapshotReceiver) -> Result<(), KeepError> {
         let folder = self.store.join(&self.kept_files.name);
         let keep = || async {
-            // The log first: it must not begin after a snapshot.
+            // Copy the log first, so that it cannot begin after the end of a copied snapshot.
             let copied = files.wal.copy_into(&folder).await;
             copied.map_err(io::Error::other)?;
             files.snapshot_store.copy_all_into(&folder).await?;

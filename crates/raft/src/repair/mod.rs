@@ -1,4 +1,4 @@
-//! Repair: detects damage by disks, and restores the data from the peers.
+//! Repair: detects data that a disk has damaged or lost, and restores it from the peers.
 //!
 //! The scrub reads everything regularly, and peers tell a node which entries it has lost. Intact data is never
 //! replaced.

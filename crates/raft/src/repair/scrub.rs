@@ -1,5 +1,8 @@
-//! Regularly reads everything that a group stores, at a low rate, so that damage is repaired while the peers still have
-//! the data.
+//! The scrub: regularly reads everything that a group stores, at a low rate, so that damage is repaired while the peers
+//! still have the data.
+//!
+//! As in ZFS, each pass verifies checksums: of the snapshot, the log entries and the message bodies. A damaged snapshot
+//! or entry is replaced by a new snapshot of the state in memory, and a damaged body is fetched from a peer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,10 +22,11 @@ use crate::storage::location_list::{LocationList, whole_entries};
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
-/// How much is read at once, and the pause after it: at most 8 MiB per second on a node.
+/// The bytes that are read in one step. With `PAUSE` after each, that is about 8 MiB per second on a node.
 const READ_BYTES: usize = 1 << 20;
 const PAUSE: Duration = Duration::from_millis(125);
-/// The first pause if the log was damaged when it was opened. It doubles as long as damage remains, as when peers are down.
+/// The pause before the first pass if the log was damaged when it was opened. It doubles as long as damage remains, as
+/// when peers are down.
 const PAUSE_AFTER_DAMAGE: Duration = Duration::from_secs(2);
 /// The locations of all message bodies in this many segments are held in memory at once.
 const SEGMENTS_AT_A_TIME: usize = 8;
@@ -165,7 +169,8 @@ impl Scrub {
             let mut entries = self.locations_in(segments).into_entries();
             while let Some(next) = whole_entries(&mut entries, READ_BYTES) {
                 if self.check(&next).await {
-                    // Their segment may be gone, and each further read from it would cost a scan.
+                    // Drop deleted messages from the rest: their segment may be gone, and each failed read would cost
+                    // a scan.
                     let rest = entries.flatten().collect();
                     entries = self.repair.wanted_among(rest).into_entries();
                 }
@@ -186,7 +191,8 @@ impl Scrub {
         )
     }
 
-    /// Restores the damaged ones of these bodies. Returns whether some are gone because their messages were deleted.
+    /// Reads these bodies, and restores the damaged ones. Returns whether some are gone because their messages were
+    /// deleted.
     async fn check(&self, locations: &[ContentLocation]) -> bool {
         let read = self.log.contents_on_disk(locations).await;
         let unreadable = locations.iter().zip(read).filter_map(|(location, read)| {

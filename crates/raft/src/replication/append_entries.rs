@@ -15,7 +15,7 @@ use crate::types::{AppendRequest, LogEntry, LogId, Membership, Payload, Vote};
 
 const LENGTH_BYTES: usize = 4;
 
-/// Bytes that are not an append request.
+/// Why bytes cannot be decoded as an append request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AppendError {
     /// The head cannot be decoded.

@@ -1,4 +1,8 @@
 //! The stream of appends to one follower: which of openraft's requests are sent when, and how replies are read.
+//!
+//! Appends are pipelined: the leader does not wait for a reply before it sends the next one. Two rules save messages. A
+//! follower that the majority does not need gets a short pause after each append, so that it writes several entries at
+//! once. And an append that only reports a new commit index waits for the next entries, which report it too.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -28,8 +32,9 @@ pub(super) fn decode_reply(
 ) -> Result<AppendResult, RaftRpcError> {
     let result: StreamAppendResult = codec::decode(reply).map_err(|error| failed(&error))?;
     Ok(result.map_err(|error| match error {
-        // This node has run again before it knew that it had won. openraft does not notice that a vote for itself
-        // deposes it, so it moves on to the next term.
+        // The follower has voted for this node in a later term: it ran again before it knew that it had won. openraft
+        // does not notice that a vote for itself deposes it, so report a vote for the follower in the next term
+        // instead.
         StreamAppendError::HigherVote(vote)
             if vote.leader_id.voted_for == me && !vote.committed =>
         {
@@ -50,16 +55,15 @@ pub(super) fn lacks_committed(request: &AppendRequest) -> bool {
     last.is_some() && last < request.leader_commit
 }
 
-/// How long the news of a commit may wait for the next entries. Followers then apply an entry later, and no client
-/// waits for that. Slightly longer than the heartbeat interval: heartbeats carry the news as well, and tokio wakes its
-/// own runtime when it sets a timer that is the next one to expire.
+/// How long an append that only reports a commit may wait for the next entries. Followers then apply an entry later,
+/// which no client waits for. The pause is slightly longer than the heartbeat interval: heartbeats report commits as
+/// well, and tokio has to wake its runtime for a timer that would be the next to expire.
 fn commit_pause() -> Duration {
     HEARTBEAT_INTERVAL.get() + Duration::from_millis(20)
 }
 
-/// Returns the next append that is worth sending. An append without entries only reports what is committed, and so does
-/// the next one with entries. So it waits a moment for that one and is dropped if it arrives. Replies are cumulative,
-/// so none is missed.
+/// Returns the next append that is worth sending. An append without entries only reports the commit index, so it waits
+/// a moment, and is replaced if a later append arrives. Replies are cumulative, so openraft misses none.
 pub(super) async fn next_to_send(
     requests: &mut (impl Stream<Item = AppendRequest> + Unpin),
 ) -> Option<AppendRequest> {

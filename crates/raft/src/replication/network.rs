@@ -83,7 +83,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
 pub(crate) struct PeerClient {
     network: PeerNetwork,
     target: NodeId,
-    /// The service for its appends. A heartbeat is an append without entries.
+    /// The service by which this client sends appends: `Append`, or `Heartbeat` for appends without entries.
     appends: Service,
 }
 
@@ -169,7 +169,7 @@ impl PeerClient {
         message_summary::about_append(recorder, self.target, service, request);
     }
 
-    /// Whether a majority has accepted more entries than this follower.
+    /// Whether the leader and the followers that are ahead of this one form a majority.
     fn may_lag(&self) -> bool {
         let network = &self.network;
         let members = network.membership.now();
@@ -269,14 +269,15 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
     ) -> Result<VoteResponse, RaftRpcError> {
         let network = &self.network;
         let request = VoteRequest::from(request);
-        // This vote was requested before openraft started the election, and was granted.
+        // The candidate has collected this vote before openraft began its election (`elections/machine/candidate.rs`).
         if network.machine.locked().has_vote_of(self.target, &request)
             || (is_injected(Bug::LeaderRestored) && !request.leadership_transfer)
         {
             return Ok(VoteResponse::new(request.vote, request.last_log_id, true));
         }
         if request.leadership_transfer {
-            // Again, since a last message of the old leader may have ended the wait.
+            // Defer this node's own election once more, since a last message of the old leader may have ended the
+            // deferral.
             let took = network.log.vote_took();
             network
                 .machine

@@ -1,5 +1,9 @@
-//! The leader's side of a backup. It *captures* its state, and keeps the message bodies of that state in its log until the
-//! backup ends. It need not lead any more while they are read.
+//! The leader's side of a backup.
+//!
+//! The leader *captures* its state by cloning it, and pauses compaction, so that the message bodies of that state stay
+//! in the log until the backup ends. It need not lead any more while they are read. A capture also briefly *holds* the
+//! [channels](zonemq_queue::channels) to other groups, so that the backup can find states of all groups that agree on
+//! the messages between them.
 
 use std::time::Duration;
 
@@ -18,35 +22,36 @@ use crate::storage::compaction::{CompactionPause, Compactor};
 use crate::storage::content_repair::ContentRepair;
 use crate::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 
-/// After a capture, channels continue by themselves after this time, in case the node that makes the backup is gone.
+/// How long a capture holds the channels at most, in case the node that makes the backup is gone.
 const LONGEST_HOLD: Duration = Duration::from_secs(3);
 
-/// The codec writes the position of a variant: add new ones at the end only.
+/// A request of the node that makes a backup. The codec writes the position of a variant, so add new ones at the end
+/// only.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Order {
     Capture,
     ReleaseChannels,
-    /// The reply is empty after the last part.
+    /// Asks for the next part of the captured state. The reply is empty after the last part.
     NextPart,
 }
 
-/// What a leader tells of the state that it has captured. It is part of the format on the link.
+/// A leader's summary of the state that it has captured. It is part of the format on the link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Captured {
     /// See [`State::hash_of_exchanges`](zonemq_queue::state::State::hash_of_exchanges).
     pub exchanges: u64,
-    /// The number of groups in the cluster, with its own, as far as this group knows.
+    /// The number of groups in the cluster, including the cluster's own, as far as this group knows.
     pub groups: u32,
     /// The number of messages in queues and channels.
     pub messages: u64,
-    /// The size of their bodies. Shared ones count for each message.
+    /// The size of the messages' bodies. A shared body counts for each message.
     pub content_bytes: u64,
 }
 
-/// What the backups of one group need on its node. Clones share it.
+/// The parts of a group that its backups need. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct BackupSupport {
-    /// Until when channels are held.
+    /// The time until which the channels are held.
     pub(crate) held_until: watch::Sender<Option<Instant>>,
     pub(crate) raft: Raft,
     pub(crate) compactor: Compactor,
@@ -60,7 +65,8 @@ pub(crate) struct Capture {
     parts: Option<Parts>,
     /// The end of the hold that this backup has begun.
     held_until: Option<Instant>,
-    /// What the node had written to its log before the last part.
+    /// The bytes that the node had written to its log at the previous part. If that has changed, clients write, and the
+    /// backup slows down.
     written_bytes: u64,
     _pause: CompactionPause,
 }
@@ -112,7 +118,7 @@ impl Capture {
         Ok(captured)
     }
 
-    /// A later hold belongs to another backup.
+    /// Ends this backup's hold of the channels. A later hold belongs to another backup, and stays.
     fn release_channels(&mut self) {
         let own = self.held_until.take();
         let held_until = &self.support.held_until;
@@ -121,7 +127,7 @@ impl Capture {
 
     async fn next_part(&mut self) -> Result<Vec<u8>, String> {
         let parts = self.parts.as_mut().ok_or("nothing was captured")?;
-        // Encoding the state waits for nothing, and would keep heartbeats from being sent.
+        // Encoding the state never waits, so without this yield it would keep heartbeats from being sent.
         tokio::task::yield_now().await;
         let part = parts.next().await.map_err(|error| error.to_string())?;
         let (part, support) = (part.unwrap_or_default(), &self.support);

@@ -1,4 +1,4 @@
-//! What this node tells a peer without data about its own copy of a group.
+//! Answers a peer without data that asks which data this node has of a group.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::elections::heartbeat_replies::confirm_leadership;
 use crate::elections::machine::voter::Completeness;
 use crate::raft::tracking;
 
-/// A leader that cannot reach a majority in this time does not count as the leader.
+/// How long a leader waits for a majority to confirm it. After that, it answers like any other node.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(500);
 
 impl GroupService {
-    /// Returns what this node reports to a node without data.
+    /// The status of this node's data, for a peer that has none.
     pub(crate) async fn data_status(&self) -> DataStatus {
         let completeness = self.guard.known_completeness().await;
         if self.log.last().is_none() && applied::applied_index(&self.applied).is_none() {
@@ -34,7 +34,7 @@ impl GroupService {
         if confirm_leadership(&self.raft, Duration::ZERO, CONFIRMED_WITHIN).await {
             DataStatus::LeaderLog(self.log.last())
         } else if !tracking::may_lead(&self.raft) {
-            // Only now: during a move, the leader may have given up its vote already.
+            // Checked after the leadership: while a group moves, its leader may already have given up its vote.
             DataStatus::LearnerLog(self.log.last())
         } else if self.voters() > 2 {
             DataStatus::PartialLog(self.log.last())

@@ -174,14 +174,14 @@ impl GroupService {
         }
     }
 
-    /// The log if it is damaged, and no leader has begun to repair it.
+    /// The damage of the log, if there is any and no leader has begun to repair it.
     pub(crate) fn unrepaired(&self) -> Option<&DamagedLog> {
         let damaged = self.damaged_log.as_deref()?;
         let is_complete = self.guard.completeness() == Completeness::Complete;
         (!is_complete && self.log.last() == damaged.last).then_some(damaged)
     }
 
-    /// To be called before a recovery gives up entries.
+    /// Copies the files of an unrepaired log. To be called before a recovery gives up entries.
     pub(crate) async fn keep_damaged_files(&self) -> Result<(), KeepError> {
         match self.unrepaired() {
             Some(damaged) => damaged.keep(&self.snapshot_receiver).await,
@@ -189,7 +189,7 @@ impl GroupService {
         }
     }
 
-    /// Returns those message bodies that are intact here.
+    /// Reads message bodies for a peer. A body that is not intact here is `None`.
     async fn contents(&self, locations: &ContentsRequest) -> ContentsReply {
         let contents = self.log.contents(locations).await;
         let is_intact = |bytes: &Bytes| entry::is_content(bytes);
@@ -243,7 +243,8 @@ impl GroupService {
         Ok(())
     }
 
-    /// Encodes the reply to an append. The leader counts a conflict as a sign that it leads, so that begins a lease, too.
+    /// Encodes the reply to an append, and renews the leader's lease unless its term is outdated. A conflict renews it
+    /// too, because the leader counts that reply as a sign that it leads.
     fn appended(&self, peer: NodeId, service: Service, result: AppendResult) -> Vec<u8> {
         if let Err(error) = &result {
             let why = match error {

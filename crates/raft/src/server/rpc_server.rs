@@ -25,7 +25,7 @@ use crate::types::NodeId;
 
 /// How many messages of one stream may wait to be handled. More of them block the connection.
 const WAITING_MESSAGES: usize = 16;
-/// Finished RPCs are removed only if there are at least this many entries.
+/// The least number of tracked RPCs at which the finished ones are removed.
 const FEW: usize = 64;
 
 /// A request that another node has forwarded: a client request for the leader, or a request for a view of this node.
@@ -37,7 +37,7 @@ pub struct ForwardedRequest {
     /// The request, as given to [`crate::Peers::forward`] or [`crate::Peers::inspect`].
     pub request: Bytes,
     pub reply: ReplyTo,
-    /// `None` from an earlier release.
+    /// The [`Lease`] of a forwarded client request. `None` for a view, or if the sender runs an earlier release.
     pub lease: Option<Lease>,
 }
 
@@ -78,7 +78,7 @@ impl Drop for ReplyTo {
 pub(crate) struct ServedGroups(Arc<RwLock<BTreeMap<GroupId, Arc<GroupService>>>>);
 
 impl ServedGroups {
-    /// Begins or stops to serve a group.
+    /// Begins to serve a group, or with `None` stops serving it.
     pub(crate) fn set(&self, group: GroupId, service: Option<GroupService>) {
         let mut all = self.0.write();
         match service {
@@ -97,8 +97,8 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// Passes the heartbeat of a node on to its groups. One that is missing here, or follows another leader, says so in
-    /// its answer to the next heartbeat of Raft.
+    /// Passes the heartbeat of a node on to the groups that it lists. Errors are ignored: a group that is missing here,
+    /// or follows another leader, says so in its answer to the next heartbeat of Raft.
     fn hear(&self, message: &[u8]) -> Result<Bytes, Refusal> {
         let heartbeat: NodeHeartbeat = codec::decode(message).map_err(|error| error.to_string())?;
         for (group, vote) in heartbeat {
@@ -128,7 +128,7 @@ enum RunningRpc {
         service: Service,
         group: GroupId,
         messages: Option<mpsc::Sender<Bytes>>,
-        /// The number of messages until now.
+        /// The number of messages that were received so far.
         received: u32,
         task: AbortHandle,
     },
@@ -153,7 +153,7 @@ pub(crate) struct RunningRpcs {
     leases: Arc<Leases>,
     running: JoinSet<()>,
     by_number: BTreeMap<u64, RunningRpc>,
-    /// Finished RPCs are removed when there are this many entries.
+    /// The number of tracked RPCs at which the finished ones are removed next.
     many: usize,
 }
 
@@ -181,7 +181,7 @@ impl RunningRpcs {
         while self.running.try_join_next().is_some() {}
         if self.by_number.len() >= self.many {
             self.by_number.retain(|_, rpc| !rpc.is_over());
-            // On average, each entry is checked about once per new RPC.
+            // Doubling the threshold keeps the cost of these sweeps constant for each RPC, on average.
             self.many = FEW + 2 * self.by_number.len();
         }
         self.by_number.insert(number, rpc);
@@ -332,14 +332,14 @@ impl RunningRpcs {
         }
     }
 
-    /// The peer has ended its side of a stream.
+    /// Records that the peer has ended its side of a stream.
     pub(crate) fn end(&mut self, rpc_id: u64) {
         if let Some(RunningRpc::Stream { messages, .. }) = self.by_number.get_mut(&rpc_id) {
             *messages = None;
         }
     }
 
-    /// The peer has cancelled an RPC.
+    /// Aborts an RPC that the peer has cancelled.
     pub(crate) fn reset(&mut self, rpc_id: u64) {
         match self.by_number.remove(&rpc_id) {
             Some(RunningRpc::Call(task) | RunningRpc::Stream { task, .. }) => task.abort(),

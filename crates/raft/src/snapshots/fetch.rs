@@ -15,7 +15,7 @@ use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
 use crate::types::NodeId;
 
-/// The pause between two rounds of questions.
+/// The pause after all peers were asked in vain.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Asks a peer for its snapshot.

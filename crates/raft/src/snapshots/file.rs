@@ -29,16 +29,16 @@ const MAGIC: &[u8; 8] = b"zonemqCP";
 const FORMAT_VERSION: u32 = 1;
 pub(crate) const FILE_HEADER_BYTES: u64 = 12;
 const FRAME_HEADER_BYTES: usize = 8;
-/// The length of a frame is not trusted above this.
+/// The size limit of a frame. A longer one counts as damage.
 const FRAME_LIMIT: usize = 1 << 30;
 /// Frames are written together up to this size.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// The codec writes the position of a variant: add new ones at the end only.
+/// A frame of a snapshot file. The codec writes the position of a variant, so add new ones at the end only.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Frame {
     Begin {
-        /// Random: distinguishes two snapshots of the same entry.
+        /// A random number that distinguishes two snapshots of the same entry.
         id: u64,
         last_applied: Option<LogId>,
         membership: StoredMembership,
@@ -166,7 +166,7 @@ pub(crate) async fn write<F: DiskFile>(
         encode_frame(&frame, offset, &mut buffer);
         if buffer.len() >= WRITE_BYTES {
             file.write_at(written, &buffer).await?;
-            // One sync at the end would delay the syncs of the log.
+            // Sync after each write, because one large sync at the end would delay the syncs of the log.
             file.sync_data().await?;
             written += buffer.len() as u64;
             buffer.clear();

@@ -17,16 +17,16 @@ use crate::storage::log_store::LogStore;
 /// Message bodies are sent together up to about this size.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// What the receiver already has.
+/// The parts of a snapshot that the receiver already has.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Resume {
-    /// The bytes of the snapshot file that arrived before.
+    /// The length of the snapshot file that has already arrived.
     pub(crate) offset: u64,
-    /// The bodies of messages in entries up to this one.
+    /// The receiver has the message bodies of all entries up to this index.
     pub(crate) contents_through: Option<u64>,
 }
 
-/// The codec writes the position of a variant: add new ones at the end only.
+/// One part of a snapshot. The codec writes the position of a variant, so add new ones at the end only.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum SnapshotMessage {
     Frame(Bytes),
@@ -35,7 +35,7 @@ pub(crate) enum SnapshotMessage {
     End,
 }
 
-/// The bodies in one entry that are still needed, with their offsets.
+/// The bodies in one entry that are still needed, each with its offset in the entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct EntryContents {
     pub(crate) index: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Parts {
     repair: Option<ContentRepair>,
     resume: Resume,
     offset: u64,
-    /// The size of the missing message bodies.
+    /// The size of the message bodies that the receiver lacks, in the frames that were read so far.
     missing_bytes: u64,
     step: Step,
 }
@@ -60,7 +60,7 @@ enum Frames {
     OfState(Box<dyn Iterator<Item = Frame> + Send>),
 }
 
-/// What is sent next, with the locations of the missing message bodies.
+/// The stage of a transfer, with the locations of the message bodies that the receiver lacks.
 enum Step {
     /// The locations are collected while the frames are read.
     Frames(Sorter),
@@ -86,13 +86,13 @@ impl Frames {
 }
 
 impl Parts {
-    /// For a peer. Bodies that cannot be read were deleted since the snapshot, or are damaged. They are left out, and the
-    /// peer asks all nodes for them.
+    /// The parts of a stored snapshot, for a peer. Bodies that cannot be read were deleted since the snapshot, or are
+    /// damaged. They are left out, and the peer asks all nodes for them.
     pub(crate) fn new(snapshot_file: SnapshotFile, log: LogStore, resume: Resume) -> Parts {
         Parts::of(Frames::OfFile(snapshot_file), log, resume)
     }
 
-    /// For a backup, which needs every body.
+    /// The parts of a state in memory, for a backup. It needs every body, so damaged ones are fetched from the peers.
     pub(crate) fn complete(applied: AppliedState, repair: ContentRepair) -> Parts {
         let frames = Frames::OfState(Box::new(file::frames(0, applied)));
         let parts = Parts::of(frames, repair.log.clone(), Resume::default());
@@ -176,7 +176,7 @@ async fn read_contents(
     Ok(entries)
 }
 
-/// The bodies in the form in which the log stores them.
+/// Converts received bodies into the form in which the log stores them: the parts of each entry, by its index.
 pub(crate) fn retained(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
     let part = |(offset, bytes)| Part { offset, bytes };
     entries

@@ -66,7 +66,7 @@ impl SnapshotStore {
         SnapshotStore { requests }
     }
 
-    /// Replaces the latest snapshot, durably. Other requests are served in the meantime.
+    /// Writes a snapshot, and durably replaces the latest one with it. Waits while the disk is full.
     pub(crate) async fn save(&self, applied: AppliedState) -> io::Result<SnapshotFile> {
         let (done, result) = oneshot::channel();
         self.ask(Request::Save(Box::new(applied), done)).await?;
@@ -204,7 +204,8 @@ impl<W: World> Folder<W> {
         Ok(())
     }
 
-    /// Waits while the disk is full. Until then the previous snapshot is valid, and the log is longer.
+    /// Writes a snapshot, and retries while the disk is full. Until then the previous snapshot is valid, and the log is
+    /// longer.
     async fn save(&self, applied: AppliedState) -> io::Result<SnapshotFile> {
         loop {
             match self.try_to_save(applied.clone()).await {

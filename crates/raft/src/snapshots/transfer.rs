@@ -25,13 +25,12 @@ use crate::transport::rpc_client::RpcError;
 use crate::transport::send_window::SendWindow;
 use crate::types::{LogId, NodeId, TypeConfig, Vote};
 
-/// A node with a full disk gets a snapshot that adds at most this much, message bodies included. From that it learns
-/// which messages were deleted, and can free space.
+/// The most bytes of a snapshot file, and of its message bodies, that are sent to a node with a full disk. From such a
+/// snapshot the node learns which messages were deleted, and can free space.
 const FITS_A_FULL_DISK: u64 = 8 << 20;
 /// The pause before another attempt if a snapshot did not fit on a full disk.
 const NO_SPACE_PAUSE: Duration = Duration::from_secs(5);
-/// The rate for a node without any data. No client waits for such a node, so while clients write, their traffic goes
-/// first.
+/// The rate limit for a copy to a node without any data, while clients write. No client waits for such a node.
 const FIRST_COPY_BYTES_PER_SECOND: f64 = 24e6;
 
 /// The first message of a transfer from the leader.
@@ -82,7 +81,7 @@ pub(crate) async fn send(
     } else {
         tracing::info!(target, bytes, ?resume, "sending a snapshot");
     }
-    // A node that has some data must not fall behind the writes of the clients, however many there are.
+    // Only a first copy is slowed down. A node that has some data must catch up, however much the clients write.
     let is_first = resume.contents_through.is_none();
     let mut parts = Parts::new(snapshot_file, log.clone(), resume);
     let mut last = log.last();
@@ -101,7 +100,7 @@ pub(crate) async fn send(
     Ok(codec::decode(&reply)?)
 }
 
-/// How long a copy for which no client waits may take for this many bytes, while clients write.
+/// The pause after sending `bytes` of a first copy or a backup while clients write.
 #[expect(clippy::cast_precision_loss, reason = "some megabytes")]
 pub(crate) fn time_to_copy(bytes: usize) -> Duration {
     Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND)
@@ -124,20 +123,21 @@ async fn until_it_fits(
     resumed.map_err(|_| SendError::NoSpace(target))
 }
 
-/// How many message bodies have arrived.
+/// Tracks up to which entry the message bodies of snapshots have arrived, so that a transfer can resume.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReceivedBodies {
-    /// The id and the last entry of the snapshot with which they came.
+    /// The id and the last entry of the snapshot that is or was last being received.
     snapshot: (u64, Option<LogId>),
     contents_through: Option<u64>,
 }
 
 impl ReceivedBodies {
-    /// Continues with this snapshot. A later one needs no further bodies of the earlier entries. An earlier one may, but
-    /// only of messages whose deletion is committed.
+    /// Keeps the received bodies for the transfer of this snapshot, unless a recovery lies in between. A later snapshot
+    /// needs no further bodies of the earlier entries. An earlier one may, but only of messages whose deletion is
+    /// committed.
     fn continue_with(&mut self, info: &SnapshotInfo) {
         let ((id, before), next) = (self.snapshot, info.meta.last_log_id);
-        // A later term that has fewer entries follows a recovery, and has others at the same indexes.
+        // A later term without a later index follows a recovery, and has different entries at the same indexes.
         let is_set_back = before
             .zip(next)
             .is_some_and(|(before, next)| next > before && next.index <= before.index);
@@ -154,7 +154,7 @@ pub(crate) struct SnapshotReceiver {
     pub(crate) group: GroupId,
     pub(crate) wal: Wal,
     pub(crate) snapshot_store: SnapshotStore,
-    /// The latest snapshot. Locked by the current transfer.
+    /// The progress of the latest transfer. The current transfer holds the lock.
     pub(crate) latest: Mutex<ReceivedBodies>,
     /// The number of transfers so far. A new transfer ends the previous one: its sender has given up, although its
     /// connection may look open here for a long time.
@@ -223,7 +223,7 @@ pub(crate) struct IncomingSnapshot<'a> {
     begun: watch::Receiver<u64>,
     /// The number of this transfer.
     number: u64,
-    /// What this node already has, for the sender.
+    /// The parts that this node already has, which the sender skips.
     pub(crate) resume: Resume,
     is_complete: bool,
 }
@@ -249,9 +249,9 @@ impl IncomingSnapshot<'_> {
             SnapshotMessage::Contents(entries) => {
                 let last = entries.last().map(|entry| entry.index);
                 let SnapshotReceiver { wal, group, .. } = self.receiver;
-                // What is left of the log is for votes, and for a later snapshot that needs fewer bodies. A leader that
-                // does not know yet that this disk is full would fill it to the end, and only an operator could free
-                // it.
+                // The rest of the log's space is for votes, and for a later snapshot that needs fewer bodies. A leader
+                // that does not know yet that this disk is full would fill it to the end, and only an operator could
+                // free it.
                 if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }

@@ -1,6 +1,10 @@
 //! Compares the state of this replica with the other replicas, after the same entries. The same log must give the same
 //! state. If it does not, memory or a program is faulty, and the replica that differs from the majority must stop
 //! serving.
+//!
+//! At fixed indexes of the log, each replica hashes a clone of its state in the background, and asks the others for
+//! their hashes. Of three replicas, one that differs from the two others stops. If only two have answered and they
+//! differ, both ask again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,14 +25,15 @@ use crate::snapshots::store::SnapshotStore;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 
-/// A peer that does not answer in this time counts as not asked.
+/// How long to wait for a peer's hash. Later answers are ignored.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
-/// Ask all peers again while it is not clear which replica is wrong.
+/// The pause before all peers are asked again, while it is not clear which replica is wrong.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_RETRIES: usize = 60;
-/// A replica that is more comparisons behind than this finds no hashes to compare with.
+/// The number of recent hashes that are kept. A replica that is further behind finds none to compare with.
 const MAX_HASHES: usize = 256;
-/// Hashing this many messages takes about a tenth of a second, so larger states are compared less often.
+/// For each of this many messages, the interval between comparisons grows by its base length. Hashing them takes about
+/// 0.1 s.
 const MESSAGES_PER_INTERVAL: u64 = 500_000;
 
 /// Whether the state after this entry is compared. All replicas agree on this.
@@ -42,7 +47,8 @@ pub(crate) struct HashRequest {
     pub(crate) index: u64,
 }
 
-/// `None` if the peer has not applied the entry yet, or applied it long ago.
+/// A peer's hash of its state after the requested entry. `None` if it has not applied the entry yet, or applied it long
+/// ago.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct HashReply {
     pub(crate) hash: Option<u64>,
@@ -110,7 +116,7 @@ pub(crate) struct ConsistencyCheck {
 }
 
 impl ConsistencyCheck {
-    /// Starts the check, which runs every so many entries.
+    /// Starts the check, which runs after each `every` entries, or less often for a large state.
     pub(crate) fn start(
         worker: &Worker,
         group: GroupId,
@@ -139,7 +145,8 @@ impl ConsistencyCheck {
         }
     }
 
-    /// Passes on the state after an entry, if it is to be compared. Skipped while an earlier comparison is running.
+    /// Passes on the state after an entry, if it is to be compared. Skipped if an earlier state still waits for its
+    /// comparison.
     pub(crate) fn applied(&self, index: u64, state: &State) {
         // The first condition is cheap and nearly always false; the second counts the messages of all queues.
         if index.is_multiple_of(self.every)

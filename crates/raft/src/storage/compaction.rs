@@ -1,5 +1,9 @@
 //! Log compaction: frees disk space after each snapshot. Segments without live data are removed. Where only a small
 //! part of a segment is live, that part is copied to the end of the log, so that the segment can be removed as well.
+//!
+//! This is the segment cleaning of a log-structured file system (Rosenblum and Ousterhout, 1992). *Live* data is the
+//! bodies of the messages in the snapshot. A segment of 16 MiB is copied if all groups together need less than 8 MiB of
+//! it, and this group's entries in it are purged. A segment is given up only after all its live bodies were copied.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +28,8 @@ use crate::storage::segment_lookup::with_segments;
 
 /// A segment is sparse if less than one part in this many of its payload is live.
 const SPARSE: u64 = 2;
-/// How much is copied at once, and the pause after it: at most 20 MiB per second on a node, which leaves most of the
-/// disk to the clients.
+/// The bytes that are copied in one step. With `COPY_PAUSE` after each, that is at most 20 MiB per second on a node,
+/// which leaves most of the disk to the clients.
 const COPY_BYTES: usize = 1 << 20;
 const COPY_PAUSE: Duration = Duration::from_millis(50);
 /// How often a paused compaction checks whether space has become short.
@@ -50,11 +54,11 @@ struct LiveBodies {
 pub(crate) struct Compactor {
     /// The latest snapshot after which no compaction has begun.
     next: Arc<Mutex<Option<LiveBodies>>>,
-    /// The latest snapshot whose bodies are not listed yet.
+    /// The latest snapshot whose message bodies have not been listed yet.
     unlisted: Arc<Mutex<Option<SnapshotTaken>>>,
     worker: Worker,
     taken: mpsc::Sender<()>,
-    /// Each receiver is a [`CompactionPause`].
+    /// Counts the pauses: each receiver of this channel is a [`CompactionPause`].
     pauses: watch::Sender<()>,
 }
 
@@ -97,7 +101,8 @@ impl Compactor {
             while waiting.recv().await.is_some() {
                 let snapshot = next.lock().take();
                 if let Some(snapshot) = snapshot {
-                    // Only now: a pause that begins later is for a state that is not older than this snapshot.
+                    // Pauses are checked after taking the snapshot: a pause that begins later is for a state at least
+                    // as new.
                     while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
                         let _ = timeout(SPACE_CHECK_INTERVAL, pauses.closed()).await;
                     }
@@ -223,8 +228,8 @@ impl Work {
     }
 }
 
-/// Whether a group should copy its live data out of a segment. The data of all groups counts: otherwise, groups that
-/// share a full segment would copy their parts again and again.
+/// Whether a group should copy its live data out of a segment. The live data of all groups is counted: otherwise,
+/// groups that share a full segment would copy their parts again and again.
 fn is_sparse(segment: &SealedSegment, live: &LiveData, purged: Option<u64>) -> bool {
     let own = live.bytes.get(&segment.id).copied().unwrap_or(0);
     let is_small = |others| (own + others) * SPARSE < segment.payload_bytes;

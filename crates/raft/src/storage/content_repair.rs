@@ -25,22 +25,23 @@ use crate::types::NodeId;
 
 /// Peers that do not answer in this time are skipped.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
-/// If no node has a body, the message may have been deleted meanwhile. This is checked this many times, with this
-/// pause.
+/// If no node has a body, its message may have been deleted meanwhile. That is checked this many times, with
+/// `DELETION_CHECK_INTERVAL` in between, before the body is reported as lost.
 const DELETION_CHECKS: u32 = 10;
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The most bodies that one request asks for.
 const LOCATIONS_PER_REQUEST: usize = 256;
-/// Entries that are fetched and written together, and their size. A peer must read them within the timeout.
+/// The most entries whose bodies are fetched and written together. `BATCH_BYTES` limits their size, because a peer must
+/// read them within the timeout.
 const ENTRIES_PER_BATCH: usize = 16;
 const BATCH_BYTES: usize = 1 << 20;
 
 /// Asks a peer for message bodies by their location.
 pub(crate) type ContentsRequest = Vec<ContentLocation>;
-/// The bodies in the same order; `None` if the peer cannot read one either.
+/// The requested bodies in the order of the request. `None` for a body that the peer cannot read either.
 pub(crate) type ContentsReply = Vec<Option<Bytes>>;
 
-/// Bodies that messages still use; `None` if no node can deliver one now.
+/// The result of a repair, for each body that a message still uses. `None` if no node can deliver that body now.
 pub(crate) type Restored = BTreeMap<ContentLocation, Option<Bytes>>;
 
 /// Restores message bodies of one group. Clones share it.
@@ -57,7 +58,7 @@ pub(crate) struct ContentRepair {
 impl ContentRepair {
     /// All bodies that messages use in the entries of these locations, in the order of the log. Scans all messages.
     fn wanted_in_entries(&self, locations: impl Iterator<Item = ContentLocation>) -> LocationList {
-        // One bit for each entry.
+        // A sparse bitset of the entries' indexes, in words of 64 bits.
         let mut indexes: BTreeMap<u64, u64> = BTreeMap::new();
         let bit = |location: &ContentLocation| 1_u64 << (location.index % 64);
         for location in locations {
@@ -68,7 +69,7 @@ impl ContentRepair {
         }
         #[cfg(test)]
         tests::SCANS.set(tests::SCANS.get() + 1);
-        // A clone, so that no entry waits for the scan.
+        // Scan a clone of the state, so that applying entries does not wait for the scan.
         let state = applied::read(&self.applied, Clone::clone);
         let is_asked = |location: &ContentLocation| {
             let bits = indexes.get(&(location.index / 64));
@@ -77,7 +78,7 @@ impl ContentRepair {
         LocationList::in_log_order(state.content_locations().filter(is_asked))
     }
 
-    /// Those of these sorted bodies that messages use. Scans all messages.
+    /// Filters sorted `locations` down to the bodies that messages still use. Scans all messages.
     pub(crate) fn wanted_among(&self, locations: LocationList) -> LocationList {
         let wanted = self.wanted_in_entries(locations.iter());
         let mut wanted = wanted.into_iter().peekable();
@@ -106,7 +107,7 @@ impl ContentRepair {
         restored
     }
 
-    /// The same for one body.
+    /// Like [`restore_all`](Self::restore_all), for one body.
     pub(crate) async fn restore(&self, location: ContentLocation) -> Option<Bytes> {
         self.restore_all(&[location]).await.remove(&location)?
     }
@@ -145,7 +146,7 @@ impl ContentRepair {
         LocationList::in_log_order(self.missing_in(&state))
     }
 
-    /// The number of messages that have such a body.
+    /// The number of messages whose body is [missing](Self::missing).
     pub(crate) fn count_missing(&self) -> u64 {
         let state = applied::read(&self.applied, Clone::clone);
         self.missing_in(&state).count() as u64
@@ -156,7 +157,7 @@ impl ContentRepair {
             .filter_map(|(location, segment)| segment.is_none().then_some(location))
     }
 
-    /// Restores those bodies that are still needed. Returns the number of entries that lacked something.
+    /// Restores the `missing` bodies that messages still use. Returns the number of entries that lacked such a body.
     pub(crate) async fn restore_missing(&self, missing: LocationList) -> usize {
         let mut wanted = self.wanted_in_entries(missing.into_iter()).into_entries();
         let mut scanned = Instant::now();
@@ -168,7 +169,8 @@ impl ContentRepair {
             let complete = by_entry(&batch).filter(|entry| !entry.iter().any(|it| is_lacking(&it)));
             fetched += complete.count();
             not_found.extend(batch.iter().filter(is_lacking).copied());
-            // A node that is catching up learns meanwhile that most of the rest was deleted.
+            // Scan again from time to time: a node that is catching up may have learned that most remaining messages
+            // were deleted.
             if scanned.elapsed() >= DELETION_CHECK_INTERVAL {
                 wanted = self.wanted_in_entries(wanted.flatten()).into_entries();
                 scanned = Instant::now();
@@ -221,8 +223,8 @@ impl ContentRepair {
         }
     }
 
-    /// The new record for the bodies of one entry. It replaces everything that this node has of the entry, so there is
-    /// none while a body that cannot be read now may be readable later.
+    /// The new log record for the bodies of one purged entry: its index and parts. The record replaces everything that
+    /// this node has of the entry, so this returns `None` while a body that cannot be read now may be readable later.
     fn replacement(
         &self,
         entry: &[ContentLocation],

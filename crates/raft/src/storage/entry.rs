@@ -37,18 +37,18 @@ pub use summary::{CommandSummary, EntryKind, EntrySummary};
 const BLANK: u8 = 0;
 const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
-/// The kind, and the length of the head.
+/// The offset of the head in a batch: one byte for the kind of entry, and four for the length of the head.
 const HEAD_OFFSET: usize = 5;
 const CHECKSUM_BYTES: usize = 4;
 /// An estimate of what a content has beside the size that SQS counts: lengths, the sender's account, the checksum,
 /// and the header and tag of an encrypted body. If it is too small, the whole entry is copied into a larger buffer.
 const OTHER_CONTENT_BYTES: usize = 160;
-/// An estimate for a batch and for each request in the head, without names.
+/// The estimated bytes in the head for the batch itself and for each request, without the names of queues.
 const REQUEST_HEAD_BYTES: usize = 64;
-/// An estimate for each message in the head, without its message group. Most of it is the identity.
+/// The estimated bytes in the head for each message, without its message group. Most of them are its identity.
 const MESSAGE_HEAD_BYTES: usize = 40;
 
-/// Bytes that are not an entry.
+/// Why bytes cannot be decoded as an entry.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EntryError {
     /// A part cannot be decoded.
@@ -116,7 +116,8 @@ struct RequestHead {
 /// The codec writes the position of a variant: add new ones at the end only.
 #[derive(Serialize, Deserialize)]
 enum CommandHead {
-    /// Only read: releases before format 1 wrote it. The identities follow from the nonce of the batch.
+    /// A send without identities, which follow from the nonce of the batch. It is only read: releases before format 1
+    /// wrote it.
     SendUnnamed {
         queue: QueueKey,
         messages: Vec<MessageHead>,
@@ -126,14 +127,15 @@ enum CommandHead {
         queue: QueueKey,
         messages: Vec<(Identity, MessageHead)>,
     },
-    /// Since rules 2.
+    /// Any other command, with its caller. Since rules version 2.
     OtherFor(Box<Requester>, Command),
-    /// Since rules 4.
+    /// A publish to a topic. Since rules version 4.
     Publish {
         topic: Box<TopicKey>,
         messages: Vec<(Identity, PublicationHead)>,
     },
-    /// Only in clusters with queue groups. A moved message gets the identity; the others do not need it.
+    /// Messages from another group, in clusters with queue groups. Each has a drawn identity, which only a moved
+    /// message uses.
     Deliver(Box<Delivery<(Identity, MessageHead)>>),
     /// A receive with its limit in bytes. Since rules 14.
     Limited(u32, Command),
@@ -245,7 +247,7 @@ fn room_for_head(batch: &Batch) -> usize {
 
 /// The length of a part of an entry, or of a message that carries entries.
 pub(crate) fn length_of(bytes: &[u8]) -> u32 {
-    // The limits for a batch are far below this.
+    // The limits for a batch are far below 4 GiB.
     u32::try_from(bytes.len()).expect("an entry is below 4 GiB")
 }
 
@@ -384,7 +386,7 @@ fn read_all(
     messages: impl Iterator<Item = (Identity, MessageHead)>,
     read: &mut impl FnMut(Identity, MessageHead) -> Result<NewMessage, EntryError>,
 ) -> Result<Vec<NewMessage>, EntryError> {
-    // Collecting into a `Result` would move them several times.
+    // A loop with a reserved vector, because collecting into a `Result` would move the messages several times.
     let mut all = Vec::with_capacity(messages.size_hint().0);
     for (identity, message) in messages {
         all.push(read(identity, message)?);

@@ -4,6 +4,10 @@
 //! Each location is three numbers of variable length: the distance from the previous entry, the offset, and the length.
 //! Within an entry, the offset counts from the end of the previous body. In the order of the log, that makes three to five
 //! bytes instead of 16. The bytes are in small blocks, so the list grows without a copy, and shrinks while it is consumed.
+//!
+//! This is delta coding with LEB128 integers. A body of 100 bytes that directly follows the previous one in its entry
+//! is the three bytes 0, 0, 100. Sorting is a merge sort: [`Sorter`] packs sorted runs, and [`Merge`] is their k-way
+//! merge.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,7 +20,7 @@ use zonemq_queue::message::ContentLocation;
 const BLOCK_BYTES: usize = 4_050;
 /// How many locations a [`Sorter`] holds unpacked: 256 KiB.
 const SORTED_AT_ONCE: usize = 1 << 14;
-/// What the first location of a list is relative to.
+/// The location to which the first location of a list is relative.
 const ORIGIN: ContentLocation = ContentLocation {
     index: 0,
     offset: 0,
@@ -31,7 +35,8 @@ pub(crate) struct LocationList {
     last: Option<ContentLocation>,
 }
 
-/// The offset from which that of the next location counts, if that is in this entry.
+/// The base for the offset of a location in the entry `index`: the end of `previous` if that is in the same entry, or
+/// else 0.
 fn base_offset(previous: ContentLocation, index: u64) -> u32 {
     if previous.index == index {
         previous.offset.wrapping_add(previous.length)
@@ -60,7 +65,8 @@ impl LocationList {
         }
     }
 
-    /// Writes seven bits into each byte. The eighth says that more follow.
+    /// Appends a number in LEB128: seven bits in each byte, lowest first, and the eighth bit says that more bytes
+    /// follow.
     fn put(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.open.push(number.to_le_bytes()[0] | 0x80);
@@ -158,7 +164,7 @@ impl Iterator for Locations {
     }
 }
 
-/// The locations in each entry. No item is empty.
+/// An iterator that yields the locations of one log entry at a time. No item is empty.
 pub(crate) type Entries = Peekable<ByEntry>;
 
 /// See [`Entries`].
@@ -195,7 +201,7 @@ pub(crate) fn whole_entries(entries: &mut Entries, bytes: usize) -> Option<Vec<C
 #[derive(Debug, Default)]
 pub(crate) struct Sorter {
     unsorted: Vec<ContentLocation>,
-    /// Each is sorted. The messages of one queue are mostly in order, and make a single run.
+    /// The packed runs, each of which is sorted. The messages of one queue are mostly in order, and make a single run.
     runs: Vec<LocationList>,
 }
 

@@ -32,7 +32,8 @@ use crate::types::{LogEntry, LogId, NO_NODE, NodeId, TypeConfig, Vote};
 
 /// The entries of one append request are limited to this size, but there is always at least one.
 const READ_BYTES: usize = 2 << 20;
-/// More than this is not read in the caller's task, because heartbeats would wait for it.
+/// The most bytes of bodies that are read from the page cache in the caller's task. Heartbeats would wait for a longer
+/// read.
 const READ_IN_PLACE_BYTES: usize = 64 << 10;
 
 /// Why entries cannot be read.
@@ -141,7 +142,8 @@ impl LogStore {
         (log.first, log.durable_until)
     }
 
-    /// The size of these entries. If one is no longer in memory, later entries have filled the memory limit.
+    /// The payload bytes of these entries. An entry that is no longer in memory counts as `TAIL_BYTES`, the most that
+    /// is kept there.
     pub(crate) fn latest_bytes(&self, entries: Range<u64>) -> usize {
         let log = self.locked();
         let bytes = |index| log.get(index).map_or(TAIL_BYTES, payload_bytes);
@@ -158,7 +160,7 @@ impl LogStore {
         self.locked().truncations
     }
 
-    // A panic while the lock is held means a broken invariant: continuing would risk the log.
+    // Locks the part of the log that is in memory. The lock is never held across an `await`.
     fn locked(&self) -> MutexGuard<'_, Log> {
         self.log.lock()
     }
@@ -285,7 +287,8 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    /// openraft collects all of this stream, so it has markers in place of most entries to apply: see [`replay`].
+    /// Streams committed entries for applying. openraft collects the whole stream, so most entries of a long range are
+    /// replaced by markers: see [`replay`].
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -298,8 +301,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         stream::iter(entries.into_iter().map(Ok).chain(error))
     }
 
-    /// openraft looks for log ids and memberships here, in 64 entries at once. Their commands could take more memory than
-    /// a small node has, so each is replaced by a [marker](replay), which the state machine would read from the log.
+    /// Reads entries in which openraft looks for log ids and memberships, 64 at a time. Their commands could take more
+    /// memory than a small node has, so each batch is replaced by a [marker](replay).
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -436,7 +439,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        // It is not stored: after a restart, the leader tells it.
+        // The commit index is not stored: after a restart, the node learns it from the leader.
         if let Some(committed) = committed {
             self.recorder.record(EventKind::Committed(committed.index));
         }

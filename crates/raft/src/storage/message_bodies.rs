@@ -38,12 +38,13 @@ impl MessageBodies {
         Ok(Ok(outcome.with_contents(contents)))
     }
 
-    /// `None` for each body that was deleted, or that no node can deliver now.
+    /// Reads bodies by location. The result has `None` for each body that was deleted, or that no node can deliver now.
     pub(crate) async fn readable(&self, locations: &[ContentLocation]) -> Vec<Option<Content>> {
         self.read(locations).await.0
     }
 
-    /// The bodies that can be read, and whether all others were deleted, which can happen when an old reply is repeated.
+    /// Reads bodies, and repairs damaged ones. Also returns an error if a body is missing although its message still
+    /// exists. Bodies of deleted messages can be missing when an old reply is repeated.
     async fn read(
         &self,
         locations: &[ContentLocation],

@@ -1,4 +1,4 @@
-//! Summaries of the last log entries for operators, cached between requests.
+//! Summaries of the last log entries for operators. They are cached between requests, until the log is truncated.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -32,7 +32,7 @@ pub enum RaftMessage {
 }
 
 impl RaftMessage {
-    /// Whether it has entries of the log, or the snapshot that replaces them.
+    /// Whether the message carries entries of the log, or the snapshot that replaces them.
     pub fn has_entries(self) -> bool {
         matches!(
             self,
@@ -71,9 +71,9 @@ impl fmt::Display for RaftMessage {
 pub struct TappedFrame {
     pub bytes: Bytes,
     pub message: Option<RaftMessage>,
-    /// The id of its stream, if it belongs to one. A stream breaks if its frames are lost or reordered.
+    /// The id of the frame's stream, if it belongs to one. A stream breaks if its frames are lost or reordered.
     pub stream: Option<u64>,
-    /// Whether the sender gives up that stream.
+    /// Whether the frame cancels its RPC.
     pub cancels: bool,
 }
 
@@ -86,7 +86,7 @@ pub struct Tap {
     services: BTreeMap<u64, (Service, bool)>,
 }
 
-/// Takes the first frame, if it is complete. A frame that cannot be read never is.
+/// Takes the first frame from `buffer` together with its bytes. `None` if it is incomplete or malformed.
 fn take_frame(buffer: &mut BytesMut) -> Option<(Frame, Bytes)> {
     let mut rest = &buffer[..];
     let frame = Frame::read_from(&mut rest).now_or_never()?.ok()?;

@@ -16,8 +16,9 @@ use crate::transport::write_buffer::WriteBuffer;
 
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns both halves of the connection and the caller's greeting, which is not answered yet. A refusal is sent to
-/// the caller, logged, and returned as an error.
+/// Authenticates a caller, and checks its greeting. Returns both halves of the connection and the greeting, which is
+/// not answered yet. A refusal is logged and returned as an error. A caller whose greeting is refused is told the
+/// reason.
 pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     peers: &Peers,

@@ -15,7 +15,8 @@ use crate::notes::ClusterId;
 use crate::transport::handshake::Greeting;
 use crate::types::NodeId;
 
-/// The lowest bits of the id of a restored cluster. Each of its nodes knows that id as soon as it has any data.
+/// The marker in the lowest 32 bits of a restored cluster's id. Each of its nodes knows that id as soon as it has any
+/// data.
 const RESTORED: u32 = u32::from_be_bytes(*b"rest");
 
 /// The id of a cluster that is restored from a backup file.
@@ -23,7 +24,7 @@ pub(crate) fn for_restored(random: u128) -> ClusterId {
     (random << u32::BITS) | u128::from(RESTORED)
 }
 
-/// Whether this is the id of such a cluster.
+/// Whether this is the id of a cluster that was restored from a backup file.
 pub(crate) fn is_restored(cluster_id: ClusterId) -> bool {
     cluster_id & u128::from(u32::MAX) == u128::from(RESTORED)
 }
@@ -37,7 +38,7 @@ struct Known {
     cluster_id: Option<ClusterId>,
     /// Whether this process bootstrapped the cluster.
     is_mine: bool,
-    /// Whether this node has no data that tells its cluster.
+    /// Whether this node has no data from which it could know its cluster.
     is_empty: bool,
     /// The id with which each peer has last answered a call of this node.
     of_peers: BTreeMap<NodeId, Option<ClusterId>>,
@@ -82,21 +83,21 @@ impl OwnClusterId {
         }
     }
 
-    /// Records that this node has no data that tells its cluster.
+    /// Records that this node has no data from which it could know its cluster.
     pub(crate) fn set_empty(&self) {
         self.replace(None, false, true);
     }
 
     /// Records the answer of a peer that this node has called.
     pub(crate) fn note_answer(&self, answer: &Greeting) {
-        // No connection depends on this.
+        // Subscribers are not notified, because `differs_from` does not depend on this field.
         self.0.send_if_modified(|it| {
             it.of_peers.insert(answer.from, answer.cluster_id);
             false
         });
     }
 
-    /// Takes the id of the node from which an empty one is about to get its data.
+    /// If this node is empty, adopts the cluster id of the `peer` from which it is about to get its data.
     pub(crate) fn adopt(&self, peer: NodeId) {
         if self.0.borrow().is_empty {
             let theirs = self.0.borrow().of_peers.get(&peer).copied();
@@ -104,7 +105,7 @@ impl OwnClusterId {
         }
     }
 
-    /// Tells a peer what this node knows.
+    /// Adds this node's cluster id to a greeting, and whether the node is empty.
     pub(crate) fn add_to(&self, greeting: &mut Greeting) {
         let known = self.0.borrow();
         (greeting.cluster_id, greeting.is_empty) = (known.cluster_id, known.is_empty);
@@ -115,7 +116,7 @@ impl OwnClusterId {
         self.0.borrow().differs_from(theirs)
     }
 
-    /// Resolves when that is so.
+    /// Resolves when [`differs_from`](Self::differs_from) becomes true for this peer.
     pub(crate) async fn until_differs_from(&self, theirs: &Greeting) {
         // The sender lives as long as `self`.
         let _ = self
@@ -125,7 +126,8 @@ impl OwnClusterId {
             .await;
     }
 
-    /// Whether this node is empty, and a restored cluster calls that it has not reached itself under this node id.
+    /// Whether this node is empty, and the caller belongs to a restored cluster that this node did not find when it
+    /// called that node id itself.
     pub(crate) fn is_unknown_copy(&self, caller: &Greeting) -> bool {
         let known = self.0.borrow();
         known.is_empty

@@ -1,5 +1,9 @@
 //! The connection of an RPC client. It is opened when an RPC starts and there is none, and given up when the peer stops
 //! responding.
+//!
+//! All RPCs of the client are multiplexed on this one connection by their ids. While an RPC is open or a message is
+//! unanswered, the client pings twice a second. After three seconds of silence it closes the connection, and all open
+//! RPCs fail.
 
 use std::io;
 use std::sync::Arc;
@@ -79,11 +83,12 @@ pub(crate) struct Reachability {
     is_met: AtomicBool,
     unanswered: Unanswered,
     pub(crate) round_trips: RoundTrips,
-    /// Of the latest connection, if the peer knows leases.
+    /// The state for dating [leases](crate::lease) on the latest connection. `None` if the peer's release has no
+    /// leases.
     granting: Mutex<Option<Granting>>,
 }
 
-/// What a client needs to date its calls.
+/// The client's state for sending [grants](crate::lease::Grant), which are dated on the peer's clock.
 #[derive(Debug)]
 struct Granting {
     connection: u64,
@@ -122,7 +127,8 @@ impl Reachability {
         }
     }
 
-    /// The peer answers a grant with a reading of its clock. This one is valid for no time, and the next call replaces it.
+    /// Asks for a new reading of the peer's clock if the last one is stale. It sends a grant that is valid for no time,
+    /// which the peer answers with a reading, and which the next call replaces.
     fn refresh_clock(&self, outgoing: &mut WriteBuffer) {
         let is_stale = self
             .granting
@@ -251,7 +257,7 @@ impl<N: Network> Connector<N> {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
                     greeting.check(cluster, me).map_err(io::Error::other)?;
-                    // First, because another cluster cannot remove this node.
+                    // Checked before the member status, because another cluster cannot remove this node.
                     if self.cluster_id.differs_from(&greeting) {
                         let from = greeting.from;
                         return Err(io::Error::other(GreetingError::OtherCluster { from }));
@@ -304,7 +310,7 @@ impl<N: Network> Connector<N> {
             self.until_met().await?;
         }
         if self.dialer.is_for_requests {
-            // Only the answer tells the peer's clock.
+            // Requests wait for the peer's greeting, because their grants cannot be dated before it.
             write_out(&mut writer, &mut outgoing).await?;
             timeout(SILENCE_LIMIT, answer.wait()).await?;
             self.add(&first, &mut outgoing);
@@ -419,9 +425,10 @@ async fn write_out(
 /// The known addresses of a peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerAddresses {
-    /// From the configuration and the replicated state, the most likely one first.
+    /// The addresses from the configuration and the replicated state, the most likely one first.
     pub(crate) known: Vec<Address>,
-    /// Announced by the peer itself. This finds a node that has moved before the replicated state has its new address.
+    /// The address that the peer itself has announced. It finds a node that has moved before the replicated state has
+    /// its new address.
     pub(crate) heard: Option<Address>,
 }
 

@@ -1,4 +1,4 @@
-//! Connects to a peer: tries its addresses, and at each address the configured encryption modes.
+//! Connects to a peer: tries each of its addresses, and at each address the configured encryption modes.
 
 use std::io;
 use std::time::Duration;
@@ -22,7 +22,8 @@ pub(crate) struct Dialer<N> {
     pub(crate) network: N,
     /// The encryption modes, the preferred one first.
     pub(crate) modes: Vec<LinkMode>,
-    /// Whether the connections are for requests of clients, which must not arrive once they are given up.
+    /// Whether the connections carry requests of clients. Such a connection is reset when it is given up, so that the
+    /// kernel does not deliver its requests late.
     pub(crate) is_for_requests: bool,
 }
 

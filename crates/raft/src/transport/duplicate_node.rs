@@ -24,10 +24,10 @@ pub struct DuplicateNode {
     pub at: Address,
 }
 
-/// No running node takes longer to answer.
+/// How long to wait for the other process to answer. A running node answers sooner.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the incarnation of the process that runs with this node's id at an address, if there is one.
+/// Returns the [`Incarnation`] of the process that runs with this node's id at an address, if there is one.
 pub(crate) async fn at<N: Network>(
     network: N,
     me: NodeIdentity,
@@ -40,7 +40,7 @@ pub(crate) async fn at<N: Network>(
         is_for_requests: false,
     };
     let mut greeting = Greeting::new(&me.cluster, me.node, me.node);
-    // Whatever cluster id the other process has, it has the id of this node.
+    // Claim to be empty, so that the other process answers whatever its cluster id is.
     greeting.is_empty = true;
     let answer = dialer.greet([&address].into_iter(), &greeting);
     let answer = timeout(REPLY_TIMEOUT, answer).await.ok()?.ok()?;

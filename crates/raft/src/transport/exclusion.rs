@@ -1,11 +1,12 @@
-//! Reasons why this process must not be part of the cluster, as reported by its peers.
+//! Reasons why this process must not be part of the cluster, as reported by its peers. The node stops when one is
+//! confirmed.
 
 use zonemq_world::Address;
 
 use crate::transport::duplicate_node::DuplicateNode;
 use crate::types::NodeId;
 
-/// What peers have reported about this node.
+/// The most important fact that peers have reported about this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum PeerReport {
     #[default]

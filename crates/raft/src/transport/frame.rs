@@ -4,6 +4,10 @@
 //! RPCs are calls: one frame has the request for a [`Service`], and one has the reply. Others are streams: the client
 //! opens the stream, both sides send messages, and each side ends its own half. Votes and heartbeats have a connection
 //! of their own (a [`TrafficClass`]), so that a large append or a snapshot never delays them.
+//!
+//! A frame is its length (4 bytes), its kind (1), an RPC id (8) and a body. The body of a call or of a stream's opening
+//! begins with the service (1) and the group (4). Numbers are big-endian, and the length does not count itself: a ping
+//! has 9.
 
 use std::io;
 use std::slice;
@@ -16,10 +20,11 @@ use crate::transport::write_buffer::{self, WriteBuffer};
 
 /// Longer frames are rejected.
 pub(crate) const MAX_FRAME_BYTES: usize = 32 << 20;
-/// The buffer for reading frames is small, so that large bodies bypass it and are copied only once. The link has a
-/// larger one, which saves system calls.
+/// The size of the buffer for reading frames. It is small, so that large bodies bypass it and are copied only once. The
+/// stream below it has a larger buffer, which saves system calls.
 pub(crate) const FRAME_BUFFER_BYTES: usize = 2 << 10;
-/// A greeting has a few hundred bytes. This leaves room for fields of later releases.
+/// The size limit of the first frame. A greeting has a few hundred bytes, so this leaves room for fields of later
+/// releases.
 const MAX_GREETING_BYTES: usize = 16 << 10;
 
 /// The kinds of traffic. A node has one connection to each peer for each of them.
@@ -77,7 +82,7 @@ macro_rules! services {
     };
 }
 
-// Each with its number in a frame, which never changes, and its connection.
+// Each service has its number in a frame, which never changes, and the class of its connection.
 services! {
     PreVote = 1 on Control,
     Vote = 2 on Control,
@@ -96,7 +101,7 @@ services! {
     StateHash = 11 on Control,
     /// A view of the node for operators.
     Inspect = 12 on Request,
-    /// What data the node has of a group, for a node without data.
+    /// The status of the node's data for a group. A node without data asks for it.
     DataStatus = 13 on Control,
     /// Asks the node to take part in the bootstrap of a cluster.
     Bootstrap = 14 on Control,
@@ -146,8 +151,9 @@ pub(crate) enum FrameContent {
     Pong,
     /// A ping with padding, which takes longer on a narrow link. The receiver reads a [`FrameContent::Ping`].
     PaddedPing(Bytes),
-    /// The [grant](crate::lease::Grant) of the next calls, which is valid for so many milliseconds. The id of the frame is
-    /// its time on the server's clock. Only for a server whose greeting has numbered the connection.
+    /// The [grant](crate::lease::Grant) for the next calls, with the milliseconds for which it is valid. The id of the
+    /// frame is the grant's time on the server's clock. Sent only to a server whose greeting has numbered the
+    /// connection.
     Grant(u32),
     /// The id of the frame is a reading of the server's clock. Only for a client that has sent a grant.
     Clock,
@@ -189,7 +195,7 @@ impl Frame {
         assert!(length <= MAX_FRAME_BYTES, "a frame of {length} bytes");
         let shared = body.iter().filter(|part| write_buffer::is_large(part));
         out.reserve(4 + length - shared.map(Bytes::len).sum::<usize>());
-        // The assertion above limits it.
+        // The assertion above keeps the length within 32 bits.
         out.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
         out.put_u8(kind);
         out.put_u64(self.rpc_id);
@@ -207,7 +213,8 @@ impl Frame {
         Frame::read_with_progress(stream, || {}).await
     }
 
-    /// The same. `progress` is called whenever a part of the frame has arrived, and more is missing.
+    /// Like [`read_from`](Self::read_from), and calls `progress` whenever a part of the frame has arrived and more is
+    /// missing.
     pub(crate) async fn read_with_progress(
         stream: &mut (impl AsyncRead + Unpin),
         progress: impl FnMut(),

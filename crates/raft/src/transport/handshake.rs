@@ -19,7 +19,7 @@ use crate::transport::link_security::VerifiedIdentity;
 use crate::types::NodeId;
 
 const MAGIC: &[u8; 8] = b"zonemqPR";
-/// The versions that this release supports. Versions up to 5 had another greeting.
+/// The oldest protocol version that this release supports. Versions up to 5 had another greeting.
 const OLDEST_PROTOCOL: u16 = 6;
 const NEWEST_PROTOCOL: u16 = 6;
 
@@ -33,20 +33,20 @@ const TO: u16 = 3;
 const REMOVED: u16 = 4;
 /// The address of the sender, as `host:port`.
 const AT: u16 = 5;
-/// The incarnation of the sender's process. Only in answers.
+/// The [`Incarnation`] of the sender's process. Only in answers.
 const INCARNATION: u16 = 6;
 /// The address at which the addressee is known, if it differs from the one that it announces.
 const KNOWN_AT: u16 = 7;
 /// The id of the cluster that the sender's data belongs to.
 const CLUSTER_ID: u16 = 8;
-/// The latest disk time that the sender has received from the addressee.
+/// The latest [`DiskTime`] that the sender has received from the addressee.
 const HEARD: u16 = 9;
-/// No value: the sender has no data that tells its cluster.
+/// No value: the sender has no data from which it could know its cluster.
 const EMPTY: u16 = 10;
-/// The number of the connection, from a server that knows leases.
+/// The server's number for this connection, by which it asks for renewals of [leases](crate::lease). Only in answers.
 const CONNECTION: u16 = 11;
 
-/// A greeting.
+/// The first message of each side of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Greeting {
     oldest: u16,
@@ -66,7 +66,7 @@ pub(crate) struct Greeting {
     pub(crate) cluster_id: Option<ClusterId>,
     /// The latest disk time that the sender has received from the addressee.
     pub(crate) heard: Option<DiskTime>,
-    /// Whether the sender has no data that tells its cluster.
+    /// Whether the sender has no data from which it could know its cluster.
     pub(crate) is_empty: bool,
     pub(crate) connection: Option<u64>,
 }
@@ -310,7 +310,7 @@ fn address(value: &[u8]) -> Option<Address> {
     str::from_utf8(value).ok()?.parse().ok()
 }
 
-/// A greeting is far shorter than 4 GiB.
+/// The length of a field or of all fields. A greeting is far shorter than 4 GiB.
 fn length_of(bytes: &[u8]) -> u32 {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX)
 }

@@ -1,4 +1,4 @@
-//! The identity of a node towards its peers.
+//! The identity with which a node presents itself to its peers.
 
 use zonemq_recording::Recorder;
 use zonemq_wal::GroupId;
@@ -10,7 +10,7 @@ use crate::transport::link_security::{LinkKey, LinkKeyError, LinkSecurity};
 
 use crate::types::NodeId;
 
-/// Identifies one process of a node. Random.
+/// A random number that tells one process of a node from any other with the same node id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Incarnation(pub(crate) u64);
 
@@ -32,7 +32,7 @@ pub struct NodeIdentity {
 }
 
 impl NodeIdentity {
-    /// Where the events of a group are recorded.
+    /// The recorder for the events of one group.
     pub(crate) fn recorder_of(&self, group: GroupId) -> Recorder {
         self.recorder.of_group(group.0)
     }

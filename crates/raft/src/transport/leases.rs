@@ -3,6 +3,9 @@
 //! This node sends readings of its clock on the connection, and the caller dates its calls by them. So a prompt call costs
 //! no round trip. For calls that are late or run long, this node asks whether the caller still waits. It does so on the
 //! connection for heartbeats, because on a narrow link the answer would go stale behind large requests.
+//!
+//! A *grant* says that the caller was still waiting at a certain time. That time is on this node's clock, and derived
+//! from a reading that has already travelled to the caller, so a delay can only make a grant look older, never newer.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -14,26 +17,28 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::lease::{Grant, Lease};
 use crate::timing::millis;
 
-/// The pause between two questions.
+/// The least pause between two requests for renewals, and the age from which a grant is renewed.
 const PAUSE: Duration = Duration::from_millis(150);
-/// It is this much longer for each call, so that thousands of waiting receivers cost little.
+/// The pause grows by this much for each call that was renewed, so that thousands of waiting receivers cost little.
 const PAUSE_PER_CALL: Duration = Duration::from_micros(50);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 const CLOCK_PAUSE: Duration = Duration::from_secs(1);
-/// The clock of a connection begins with so many milliseconds, so that it can date grants from before then.
+/// The first reading of a connection's clock, in milliseconds. It is above 0, so that grants from before the connection
+/// can be dated.
 pub(crate) const FIRST_READING: u64 = 60_000;
 
 /// The number of a connection, and the ids of calls on it.
 pub(crate) type RenewalRequest = (u64, Vec<u64>);
-/// For each call that is still open: the age of its grant, and how long that is valid, in milliseconds.
+/// For each requested call: the age of its grant and how long that is valid, in milliseconds, or `None` if the call has
+/// ended.
 pub(crate) type RenewalReply = Vec<Option<(u64, u64)>>;
 
 /// The leases of one connection.
 #[derive(Debug)]
 pub(crate) struct Leases {
-    /// Call ids begin again when the caller restarts.
+    /// The number of this connection. Renewals name it, because call ids begin again when the caller restarts.
     connection: u64,
-    /// The clock of the connection begins here, before the answer to the greeting.
+    /// When the clock of the connection read [`FIRST_READING`]. That is before the answer to the greeting.
     origin: Instant,
     state: Mutex<State>,
     has_calls: Notify,
@@ -41,9 +46,9 @@ pub(crate) struct Leases {
 
 #[derive(Debug, Default)]
 struct State {
-    /// For the next calls. Earlier releases send none.
+    /// The grant that the next calls begin with. Callers of earlier releases send none.
     grant: Option<Grant>,
-    /// Of the last question.
+    /// The duration of the last request for renewals, plus half of the extra pause for many calls.
     round_trip: Duration,
     clock_told: Duration,
     calls: Vec<(u64, Lease)>,
@@ -59,7 +64,7 @@ impl Leases {
         }
     }
 
-    /// Takes the grant for the next calls. Returns a reading of the clock, if the caller should get one.
+    /// Stores the grant for the next calls. Returns a reading of the connection's clock, if the caller is due for one.
     pub(crate) fn take_grant(&self, at_millis: u64, valid_millis: u32) -> Option<u64> {
         let (now, mut state) = (self.origin.elapsed(), self.state.lock());
         let reading = FIRST_READING + millis(now);
@@ -131,9 +136,10 @@ impl Leases {
         }
     }
 
-    /// Forgets the calls that have ended, and returns those whose grants are no longer fresh.
+    /// Forgets the calls that have ended. Returns the ids and the leases of the calls whose grants need a renewal.
     fn aging(&self) -> (Vec<u64>, Vec<Lease>) {
         let (now, calls) = (Instant::now(), &mut self.state.lock().calls);
+        // A call that has ended has dropped its clone of the lease.
         calls.retain(|(_, lease)| lease.is_shared());
         let is_aging = |lease: &Lease| lease.grant().is_none_or(|it| now >= it.at + PAUSE);
         calls

@@ -1,6 +1,6 @@
-//! Mutual authentication and encryption of connections between nodes. TLS is used with raw public keys: each node's key
-//! pair is derived from the cluster key, so every node knows the public keys of all others. There are no certificates,
-//! nothing expires, and clocks do not matter.
+//! Mutual authentication and encryption of connections between nodes. TLS is used with raw public keys (RFC 7250): each
+//! node's key pair is derived from the cluster key, so every node knows the public keys of all others. There are no
+//! certificates, nothing expires, and clocks do not matter.
 //!
 //! A node can have several keys while they are being rotated. `LinkKey::None` stands for connections without TLS, as in
 //! clusters that were created before there were keys.
@@ -24,7 +24,7 @@ use crate::types::NodeId;
 
 /// The first byte of a TLS connection. No frame starts with it, because it would be too long.
 const TLS_HANDSHAKE: u8 = 0x16;
-/// Longer than a TLS record.
+/// The size of the read buffer, which holds a whole TLS record.
 const READ_BYTES: usize = 32 << 10;
 /// Node ids are assigned in order. This many ids after the known ones are accepted as well, for nodes that joined while
 /// this one was away.
@@ -33,9 +33,9 @@ const LATER_IDS: NodeId = 64;
 /// How the nodes of a cluster authenticate each other.
 #[derive(Clone, Debug)]
 pub enum LinkKey {
-    /// Not at all: a node that knows the cluster's name is trusted, and nothing is encrypted.
+    /// No authentication: a node that knows the cluster's name is trusted, and nothing is encrypted.
     None,
-    /// With keys that are derived from a secret of the cluster.
+    /// Authentication and encryption with keys that are derived from a secret of the cluster.
     Cluster(ClusterKey),
 }
 
@@ -151,7 +151,7 @@ impl LinkSecurity {
         })))
     }
 
-    /// Accepts connections of this node, which is or was a member, and of nodes with slightly higher ids.
+    /// Accepts connections from the node `member`, which is or was a member, and from nodes with slightly higher ids.
     pub(crate) fn admit(&self, member: NodeId) -> Result<(), LinkKeyError> {
         for node in member..=member.saturating_add(LATER_IDS) {
             if !self.0.members.include(node) {
@@ -178,12 +178,12 @@ impl LinkSecurity {
         Ok(modes)
     }
 
-    /// Records that this node was removed from the cluster.
+    /// Records that `node` was removed from the cluster.
     pub(crate) fn remove(&self, node: NodeId) {
         self.0.removed.write().insert(node);
     }
 
-    /// Whether this node was removed from the cluster.
+    /// Whether `node` was removed from the cluster.
     pub(crate) fn was_removed(&self, node: NodeId) -> bool {
         self.0.removed.read().contains(&node)
     }

@@ -19,7 +19,7 @@ pub(crate) fn note(
     service: Service,
     (exchange, part): (u64, u32),
 ) {
-    // Like pings, these only keep something alive.
+    // Renewals of leases are not recorded: like pings, they only keep something alive.
     if service == Service::Renewal {
         return;
     }

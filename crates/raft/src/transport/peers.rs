@@ -31,11 +31,11 @@ use crate::transport::recent_times::RecentTimes;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
 
-/// Long enough for a few round trips on distant links.
+/// How long [`Peers::greet`] keeps its connections open: a few round trips on distant links.
 const GREETS_FOR: Duration = Duration::from_secs(2);
 /// The most nodes that are known only because they have called.
 const MAX_CALLERS: usize = 64;
-/// It fits into the first window of TCP, so it needs no second round trip.
+/// The padding of a large ping. It fits into the initial congestion window of TCP, so it needs no second round trip.
 const PADDING_BYTES: usize = 12 << 10;
 
 /// The other nodes of the cluster. Cheap to clone; clones share them.
@@ -61,16 +61,17 @@ type RunsAt = dyn Fn(Address) -> BoxFuture<'static, Option<Incarnation>> + Send 
 struct Peer {
     addresses: watch::Sender<PeerAddresses>,
     clients: BTreeMap<TrafficClass, Arc<RpcClient>>,
-    /// The groups that send no entries to it.
+    /// The groups whose replication to this node is paused, with the reason.
     paused: watch::Sender<BTreeMap<GroupId, Pause>>,
 }
 
 /// Why a follower gets heartbeats, but no entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pause {
-    /// Its free space is kept for votes, and for a small snapshot that tells it what was deleted.
+    /// The follower's disk is full. Its free space is kept for votes, and for a small snapshot that tells it what was
+    /// deleted.
     FullDisk,
-    /// The state does not fit into its memory, so it gets no snapshot either.
+    /// The state does not fit into the follower's memory, so it gets no snapshot either.
     SmallMemory,
 }
 
@@ -177,12 +178,12 @@ impl Peers {
         })
     }
 
-    /// Records that this node was removed from the cluster. If it calls, it is notified.
+    /// Records that `node` was removed from the cluster. If it calls, it is told so.
     pub fn forget(&self, node: NodeId) -> Result<(), LinkKeyError> {
         if self.me.security.was_removed(node) {
             return Ok(());
         }
-        // It must be able to authenticate in order to be notified.
+        // The removed node must still be able to authenticate, in order to be told.
         self.me.security.admit(node)?;
         self.me.security.remove(node);
         let mut known = self.known.write();
@@ -302,7 +303,8 @@ impl Peers {
             .await
     }
 
-    /// The same with values instead of bytes. `None` if the call fails, or its reply cannot be decoded.
+    /// Like [`call`](Self::call), but encodes the request and decodes the reply. `None` if either the call or the
+    /// decoding fails.
     pub(crate) async fn ask<R: DeserializeOwned>(
         &self,
         node: NodeId,
@@ -340,7 +342,7 @@ impl Peers {
         let nodes = self.nodes().into_iter();
         let exchanges = nodes.filter_map(|node| self.open(node, Service::Append, group).ok());
         let exchanges: Vec<_> = exchanges.collect();
-        // A connection needs an open RPC.
+        // The streams are kept open meanwhile, since a connection is made only for an open RPC.
         sleep(GREETS_FOR).await;
         drop(exchanges);
     }
@@ -378,7 +380,7 @@ impl Peers {
         self.pause_of(node, group).is_some()
     }
 
-    /// Resolves when they are no longer paused, or when the node was removed.
+    /// Resolves when the entries of a group to this node are no longer paused, or when the node was removed.
     pub(crate) async fn until_entries_resume(&self, node: NodeId, group: GroupId) {
         if let Some(mut paused) = self.pauses_of(node) {
             let _ = paused.wait_for(|paused| !paused.contains_key(&group)).await;
@@ -399,7 +401,8 @@ impl Peers {
         client.is_ok_and(|client| client.reach.answers_within(limit))
     }
 
-    /// The same for a peer to which this node forwards something regularly. A slow request is followed by a ping.
+    /// Whether a peer has responded within a second on the connection for forwarded requests. Valid only for a peer to
+    /// which this node forwards regularly. A slow request does not count as silence, since pings follow it.
     pub(crate) fn answers_requests(&self, node: NodeId) -> bool {
         let client = self.client(node, Service::Forward);
         client.is_ok_and(|client| {
@@ -446,14 +449,16 @@ impl Peers {
         }
     }
 
-    /// The shortest of these round trips within [`RecentTimes::WINDOW`]; zero if none was measured.
+    /// The lowest mean round trip of large messages to a peer within [`RecentTimes::WINDOW`], or zero if none was
+    /// measured.
     pub fn large_round_trip(&self, node: NodeId) -> Duration {
         let client = self.client(node, Service::Snapshot).ok();
         let range = client.and_then(|it| it.reach.round_trips.times().range(Instant::now()));
         range.map_or(Duration::ZERO, |it| it.best)
     }
 
-    /// The round trip to a majority of these voters, from what `read` takes for each of them.
+    /// The time in which a majority of `members` answers. `read` chooses the round trip of each peer from its
+    /// measurements.
     pub fn round_trip_to_majority(
         &self,
         members: &GroupMembers,

@@ -12,13 +12,13 @@ use crate::transport::frame::{Frame, FrameContent};
 /// Receives the messages of the peer. A call needs no channel with a buffer, and there may be thousands of calls.
 #[derive(Debug)]
 pub(crate) enum ReplySink {
-    /// With the lease of the request that it passes on.
+    /// A call, with the lease of the client's request that it passes on, if there is one.
     Call(oneshot::Sender<FrameContent>, Option<Lease>),
     Stream(mpsc::Sender<FrameContent>),
 }
 
 impl ReplySink {
-    /// The age of its grant, and how long that is valid, in milliseconds.
+    /// The age of this RPC's [`Grant`], and how long that is valid, both in milliseconds.
     pub(crate) fn grant(&self) -> (u64, u64) {
         let grant = match self {
             ReplySink::Call(_, Some(lease)) => lease.grant(),
@@ -35,7 +35,7 @@ impl ReplySink {
 pub(crate) struct PendingRpcs(Mutex<BTreeMap<u64, ReplySink>>);
 
 impl PendingRpcs {
-    /// Passes on a frame. The receiver may be gone if the caller has stopped waiting.
+    /// Passes a frame to the RPC that waits for it. The frame is dropped if the caller has stopped waiting.
     pub(crate) async fn take(&self, Frame { rpc_id, content }: Frame) {
         let replies = {
             let mut open = self.locked();
@@ -53,7 +53,7 @@ impl PendingRpcs {
         let _ = replies.send(content).await;
     }
 
-    // Each critical section is a single operation, so a panic cannot leave the map inconsistent.
+    // Locks the map of waiting RPCs.
     pub(crate) fn locked(&self) -> parking_lot::MutexGuard<'_, BTreeMap<u64, ReplySink>> {
         self.0.lock()
     }

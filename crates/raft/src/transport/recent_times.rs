@@ -1,4 +1,7 @@
-//! Measured times of the last seconds, such as the round trips to one peer.
+//! A sliding window of measured durations, such as the round trips to one peer.
+//!
+//! Durations are summed in periods of 1.5 s, of which the last seven and the current one are kept. So memory is
+//! constant, and a reader can compare the best period with the worst.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,7 +26,7 @@ pub struct TimeRange {
     pub is_complete: bool,
 }
 
-/// The times that were measured for one thing.
+/// The recent durations of one kind of operation.
 #[derive(Debug)]
 pub struct RecentTimes {
     origin: Instant,
@@ -42,7 +45,7 @@ struct Period {
 impl RecentTimes {
     /// The time that [`range`](Self::range) covers.
     pub const WINDOW: Duration = PERIOD.saturating_mul(PERIODS);
-    /// The most that [`mean`](Self::mean) and [`shortest`](Self::shortest) cover.
+    /// The longest time that [`mean`](Self::mean) and [`shortest`](Self::shortest) look back.
     pub const LATELY: Duration = PERIOD.saturating_mul(2);
 
     /// The first period begins at `origin`.

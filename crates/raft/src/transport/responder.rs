@@ -1,4 +1,4 @@
-//! The server's side of one RPC: the messages that arrive, and the way back for replies.
+//! The server's side of one RPC: the messages that arrive, and the sender for replies.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -19,7 +19,7 @@ pub(crate) struct Responder {
     pub(crate) node: NodeId,
     pub(crate) service: Service,
     pub(crate) rpc_id: u64,
-    /// The number of messages until now.
+    /// The number of replies that were sent so far.
     pub(crate) sent: AtomicU32,
     pub(crate) frames: mpsc::Sender<Frame>,
     pub(crate) recorder: Recorder,

@@ -46,7 +46,7 @@ pub enum RpcError {
     OutOfTurn(NodeId),
 }
 
-/// The client. A task of its own owns the connection.
+/// The handle of an RPC client. A task of its own owns the connection.
 #[derive(Clone, Debug)]
 pub(crate) struct RpcClient {
     node: NodeId,
@@ -139,7 +139,8 @@ impl RpcClient {
     }
 
     pub(crate) fn send_ping(&self, content: FrameContent) {
-        // Waiting frames ask for one as well, and pings must not pile up while there is no connection.
+        // Send only if no frame waits. Those get a response too, and pings must not pile up while there is no
+        // connection.
         if self.frames.capacity() == WAITING_FRAMES {
             let _ = self.frames.try_send(Frame { rpc_id: 0, content });
         }
@@ -236,7 +237,7 @@ pub(crate) struct StreamSender {
     service: Service,
     group: GroupId,
     rpc_id: u64,
-    /// The number of messages until now.
+    /// The number of messages that were sent so far.
     sent: AtomicU32,
     client: RpcClient,
 }
@@ -272,7 +273,7 @@ pub(crate) struct StreamReceiver {
     rpc_id: u64,
     client: RpcClient,
     replies: mpsc::Receiver<FrameContent>,
-    /// The number of messages until now.
+    /// The number of messages that were received so far.
     received: u32,
     ended: bool,
 }

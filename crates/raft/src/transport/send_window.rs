@@ -6,12 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A part has about two megabytes at most.
+/// The most large parts that may wait for the connection. Each has about two megabytes at most.
 const MAX_UNSENT_PARTS: usize = 8;
-/// A full queue of smaller messages takes no more memory than that.
+/// Messages up to this size are not counted: a full queue of them takes no more memory than the large parts.
 const SMALL_BYTES: usize = 16 << 10;
 
-/// The unsent parts of one transfer.
+/// A limit on the unsent parts of one transfer.
 pub(crate) struct SendWindow(Arc<Semaphore>);
 
 struct UnsentPart {

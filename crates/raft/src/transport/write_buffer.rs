@@ -1,19 +1,19 @@
-//! Collects the data of the next write. Small parts are copied together, so that they leave in one packet; large ones
-//! are not copied.
+//! Collects the data of the next vectored write. Small parts are copied together, so that they leave in one packet.
+//! Large ones are not copied.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// From this size on, copying a part costs more than writing it separately.
+/// The size from which a part is written from its own buffer, because copying it would cost more.
 const LARGE_BYTES: usize = 8 << 10;
 
 /// Bytes in the order in which they are written. As a [`Buf`], it is consumed from the front.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     first: VecDeque<Bytes>,
-    /// The small parts after `first`.
+    /// The small parts that were copied together after the last chunk.
     last: BytesMut,
 }
 

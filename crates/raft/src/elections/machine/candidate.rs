@@ -1,5 +1,5 @@
-//! One round of an election: pre-votes, votes, and the takeover. A pre-vote changes nothing, so a node that cannot win
-//! disturbs no other.
+//! One round of an election: pre-votes, votes, and the takeover. A pre-vote (Ongaro's dissertation, section 9.6) asks
+//! whether a node would vote, and changes nothing, so a node that cannot win disturbs no other.
 //!
 //! The votes are collected before openraft moves to the new term, because openraft gives up a request that takes long,
 //! as on a slow disk or a distant link. Once a majority has voted durably, openraft sends its own requests, which are
@@ -53,8 +53,8 @@ impl Machine {
         })
     }
 
-    /// If a leader is deposed by its own later vote, openraft does not notice it and would ignore every later election.
-    /// A vote for another node makes it a follower.
+    /// Begins a round. If openraft still acts as a leader, it is first made a follower by a vote for another node: it
+    /// does not notice that its own later vote has deposed it, and would ignore every later election.
     pub(super) fn begin_round(&mut self, view: &View) -> (Phase, Action) {
         if view.has_leader_role
             && view.leader != Some(view.me)
@@ -71,7 +71,7 @@ impl Machine {
             return self.lose(view, Service::PreVote);
         }
         if is_injected(Bug::NoPreVote) {
-            // openraft's own election is that of the paper: it begins the new term, and then asks for votes.
+            // openraft's own election is that of the Raft paper: it begins the new term, and then asks for votes.
             return (
                 Phase::TakingOver,
                 Action::TakeOver(next_vote(view), round_lasts(0)),
@@ -139,8 +139,8 @@ impl Machine {
         self.ask(view, Service::Vote, request)
     }
 
-    /// A majority has voted for this node. In the meantime it may have voted for another node in a later term. Or it has
-    /// heard a leader, which may still serve reads under the lease that this node has granted.
+    /// Takes over after a majority has voted for this node. The round is lost instead if the node has meanwhile voted
+    /// in a later term, or has heard a leader, which may still serve reads under the lease that this node has granted.
     fn on_votes(&mut self, view: &View, tally: Tally) -> (Phase, Action) {
         let vote = tally.request.vote;
         if next_vote(view) != vote || self.last_heard >= tally.since {

@@ -1,8 +1,11 @@
-//! When a node runs for leader: after an election timeout, or sooner if the leader's process has ended.
+//! Decides when a follower runs for leader: after an election timeout, or sooner if the leader's process has ended.
 //!
 //! When a process ends, the kernel closes its connections at once. That is only a hint: no vote is requested before the
 //! leader's lease has expired, and every heartbeat renews the lease. So a connection that merely breaks has no
 //! consequences.
+//!
+//! A leader's *lease* is the time after its last message in which this node neither gives nor requests a vote. The
+//! timeout grows while this node's own timers fire late, so that a busy machine does not depose a healthy leader.
 
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use crate::timing::{
 };
 use crate::types::NodeId;
 
-/// One wait for the leader to fall silent.
+/// The state of one wait for the election timeout.
 #[derive(Debug)]
 pub(super) struct Watch {
     began: Time,
@@ -38,7 +41,7 @@ impl Machine {
         self.last_heard = if has_voted { now } else { long_ago };
     }
 
-    /// A leader is there, so the election that this node has waited for is over.
+    /// Records a message of a leader. That also ends any election to which this node has deferred.
     pub(crate) fn hear_leader(&mut self, now: Time) {
         (self.last_heard, self.deferred_until) = (now, Time::ZERO);
     }
@@ -47,25 +50,27 @@ impl Machine {
         self.last_heard
     }
 
-    /// The leader of an idle group leaves out some heartbeats.
+    /// Records that the leader of an idle group has announced a pause in its heartbeats.
     pub(crate) fn expect_pause(&mut self, now: Time) {
         self.paused_until = now + IDLE_PAUSE.get();
     }
 
-    /// This node does not run for leader before this time, unless it hears a leader in between.
+    /// Keeps this node from running for leader before `until`, unless it hears a leader in between.
     pub(crate) fn defer(&mut self, until: Time) {
         self.deferred_until = self.deferred_until.max(until);
     }
 
-    /// Leadership is being transferred to this node. That election is openraft's, and stores three votes in a row. A
-    /// round that began meanwhile would depose its winner. With votes slower than [`MAX_ROUND_TRIP`], it fails anyway.
+    /// Defers this node's own election while leadership is transferred to it. openraft runs that election, and stores
+    /// three votes in a row. A round that began meanwhile would depose its winner. With votes slower than
+    /// [`MAX_ROUND_TRIP`], a transfer fails anyway.
     pub(crate) fn await_transfer(&mut self, now: Time, vote_took: Duration) {
         if !is_injected(Bug::SuccessorRunsTwice) {
             self.on_vote_stored(now, vote_took.min(MAX_ROUND_TRIP.get()));
         }
     }
 
-    /// From when the leader counts as silent. This is in the future during a pause that it has announced.
+    /// The time from which the leader counts as silent. It is in the future during a pause that the leader has
+    /// announced.
     pub(super) fn silent_since(&self) -> Time {
         self.last_heard.max(self.paused_until)
     }
@@ -84,7 +89,7 @@ impl Machine {
     }
 
     pub(super) fn follow(&mut self, view: &View, leader: Option<NodeId>) -> (Phase, Action) {
-        // In the paper, a deposed leader waits for a whole timeout. The server needs none, since it holds a pre-vote.
+        // In the Raft paper, a deposed leader waits for a whole timeout. With pre-votes, that is not needed.
         if holds_paper_elections() && self.leader == Some(view.me) {
             self.last_heard = view.now;
         }
@@ -115,9 +120,11 @@ impl Machine {
             // are still unread.
             return self.watch(view, view.now);
         }
+        // Keep the largest recent delay of timers. It decays by an eighth at each timeout.
         let faded = self.scheduling_delay * 7 / 8;
         let delay = late.min(MAX_SCHEDULING_DELAY).max(faded);
         self.scheduling_delay = Duration::from_millis(millis(delay));
+        // Wait on if the timeout has grown meanwhile, or the leader was heard.
         let is_due = watch.due >= watch.silent_since.max(watch.resumed_at) + self.timeout();
         if is_due && self.silent_since() == watch.silent_since {
             self.pause(view)
@@ -126,7 +133,8 @@ impl Machine {
         }
     }
 
-    /// Before the first round, nodes with lower ids have their turn. Before any other, the pause is random.
+    /// Chooses the pause before a round. Before the first round, voters with lower ids go first. After a lost round, it
+    /// is random.
     pub(super) fn pause(&mut self, view: &View) -> (Phase, Action) {
         self.heard_before = self.last_heard;
         if self.lost_at < self.last_heard {

@@ -1,4 +1,8 @@
-//! When a leader sends heartbeats, and when it steps down because its entries reach no majority.
+//! Decides when a leader sends heartbeats, and when it steps down.
+//!
+//! A network that drops large packets lets heartbeats through, but no entries. The followers then keep their leader
+//! although nothing commits. So a leader steps down if an entry has waited for a majority for [`STALL_LIMIT`], provided
+//! that the others can elect a successor without it, and the majority is not just receiving a lot of data slowly.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,7 +19,7 @@ use crate::types::{LogId, NodeId, Vote};
 pub(in crate::elections) struct Progress {
     pub(crate) last_index: Option<u64>,
     pub(crate) committed: Option<LogId>,
-    /// Each node that has answered a heartbeat: how long ago, and the last entry that it has.
+    /// For each node that has answered a heartbeat: its id, the age of that answer, and its last replicated entry.
     pub(crate) followers: Vec<(NodeId, Duration, Option<LogId>)>,
 }
 
@@ -26,14 +30,14 @@ pub(crate) fn vote_to_leave(term: u64, mut others: impl Iterator<Item = NodeId>)
 }
 
 impl Machine {
-    /// This node may have become the leader.
+    /// Resets the leader's timers, because this node may have become the leader.
     pub(crate) fn begin_leading(&mut self, now: Time) {
         (self.led_since, self.stall) = (now, Stall::default());
     }
 
     /// Whether the next heartbeat is sent. A follower that hears a leader votes for no other node. With four voters or
     /// more, a leader without a majority that reaches one of them would keep that vote from the majority that the
-    /// others need; with three it would not. So it pauses its heartbeats from time to time. The paper has no
+    /// others need; with three it would not. So it pauses its heartbeats from time to time. The Raft paper has no
     /// leases, and so no such pause.
     pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
         let leads_for = view.now.saturating_sub(self.led_since);
@@ -41,13 +45,14 @@ impl Machine {
         let Some(over) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
             return true;
         };
+        // Alternate between pausing and sending, for twice the quorum lease each.
         let turns = over.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
         view.members.all_voters().len() <= 3 || turns % 2 == 1 || holds_paper_elections()
     }
 
     /// Whether this node leaves its term now: entries have waited for a majority for too long, and the other voters can
-    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries. In the paper, only
-    /// a later term deposes a leader.
+    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries. In the Raft paper,
+    /// only a later term deposes a leader.
     pub(in crate::elections) fn steps_down(
         &mut self,
         view: &View,
@@ -82,14 +87,15 @@ fn can_be_replaced(view: &View, progress: &Progress) -> bool {
 /// The entries that wait for a majority, and how long they have done so.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    /// Earlier ends of the log, and when each was first seen.
+    /// The last index of the log at earlier checks, each with the time when it was first seen. Only uncommitted ones
+    /// are kept.
     waiting: VecDeque<(u64, Time)>,
     committed: Option<u64>,
 }
 
 impl Stall {
-    /// How long the oldest waiting entry has waited. If a majority has taken [`PROGRESS_BYTES`] at once since then, the
-    /// time since that moment.
+    /// How long the oldest uncommitted entry has waited. The time starts again whenever [`PROGRESS_BYTES`] or more were
+    /// committed since the previous call.
     fn lasts(
         &mut self,
         now: Time,

@@ -36,7 +36,7 @@ pub(super) struct View {
     pub(super) last_log: Option<LogId>,
     /// The leader of the latest term.
     pub(super) leader: Option<NodeId>,
-    /// Whether there is no such leader, or the connection to it is closed.
+    /// Whether `leader` is unknown, or the connection to it is closed.
     pub(super) is_leader_lost: bool,
     /// Whether openraft acts as a leader, possibly of an earlier term.
     pub(super) has_leader_role: bool,
@@ -60,14 +60,14 @@ pub(super) enum Event {
     Done,
     ConnectionClosed,
     LeaseTimer,
-    /// The election timeout is over, whatever the timer says.
+    /// A command ends the election timeout now, whatever the timer says.
     TimeOut,
     Random(u64),
     /// The reply of a voter, or `None` if the request has failed.
     Reply(NodeId, Option<VoteResponse>),
 }
 
-/// What a node does next. Unless another event is named, it ends with [`Event::Done`].
+/// The next thing that a node does. Unless another event is named, the action ends with [`Event::Done`].
 #[derive(Debug)]
 pub(super) enum Action {
     /// Go on with the current action.
@@ -97,7 +97,7 @@ pub(super) enum Action {
     EndRound,
 }
 
-/// What a node is waiting for, in the order in which the phases follow each other.
+/// The phases of a node, in the order in which they follow each other.
 #[derive(Debug, Default)]
 enum Phase {
     #[default]
@@ -108,7 +108,7 @@ enum Phase {
     /// The leader seems to be gone, but another node may run first.
     Pausing,
     CatchingUp,
-    /// Another node has the time to win, after which this one starts over.
+    /// The node gives another candidate time to win, and then starts over.
     Deferring,
     /// A round is about to begin.
     Due,
@@ -132,7 +132,7 @@ pub(crate) struct Machine {
     heard_before: Time,
     /// The end of the last pause of heartbeats that a leader has announced.
     paused_until: Time,
-    /// Until then another node may win an election, and this one does not run.
+    /// The time until which this node does not run, because another node may be winning an election.
     deferred_until: Time,
     /// How late this node's timers have fired recently: the maximum, which decays.
     scheduling_delay: Duration,

@@ -1,4 +1,5 @@
-//! Which candidates get a vote: none while this node hears a leader, and otherwise those that Raft's rules allow.
+//! Decides which candidates get a vote: none while this node hears a leader, and otherwise those that Raft's rules
+//! allow. A node that has lost entries is stricter: see [`Completeness`].
 
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ pub(crate) struct Ballot {
 }
 
 impl Ballot {
-    /// The reply of openraft, which refuses if the vote or the log has changed since the machine has seen them.
+    /// Wraps the reply of openraft, which refuses if the vote or the log has changed since the machine saw them.
     pub(crate) fn of_openraft(response: VoteResponse, request: &VoteRequest) -> Ballot {
         let term = response.vote.leader_id.term;
         let why = objection_by_rules(&response, request).unwrap_or(Objection::LaterTerm { term });
@@ -67,7 +68,7 @@ impl Ballot {
     }
 }
 
-/// What Raft's own rules have against a candidate, on a node with this vote and this log.
+/// The reason for which Raft's own rules refuse a candidate, if any. `own` has this node's vote and the end of its log.
 fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objection> {
     let (term, candidate) = (own.vote.leader_id.term, own.vote.leader_id.voted_for);
     if request.vote >= own.vote {
@@ -140,7 +141,7 @@ impl Machine {
         }
     }
 
-    /// Returns the request with which openraft stores the vote, or the refusal.
+    /// Decides on a request for a vote. Returns the request with which openraft stores the vote, or the refusal.
     pub(in crate::elections) fn vote(
         &mut self,
         view: &View,
@@ -158,7 +159,8 @@ impl Machine {
         Ok(request)
     }
 
-    /// The vote is durable. If this disk is slow, the candidate's may be as well, and it has two records to write.
+    /// Defers this node's own election after it has stored a vote, which `took` this long. The candidate has two
+    /// records to write, and its disk may be as slow.
     pub(crate) fn on_vote_stored(&mut self, now: Time, took: Duration) {
         self.defer(now + (CANDIDATE_GRACE.get() + 2 * took).min(MAX_TAKEOVER.get()));
     }

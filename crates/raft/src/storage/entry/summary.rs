@@ -96,7 +96,8 @@ impl EntrySummary {
         }
     }
 
-    /// Omits message ids, and merges commands with the same name. They keep a queue or caller that all of them have.
+    /// Omits message ids, and merges commands with the same name. A merged command keeps its queue or caller only if
+    /// all shared it.
     pub fn shorten(&mut self) {
         let EntryKind::Batch {
             commands,
@@ -163,10 +164,10 @@ impl From<&EntrySummary> for EntryCommand {
     }
 }
 
-/// Decodes only the head, because the contents may be large.
+/// Summarises a batch. Decodes only the head, because the contents may be large.
 fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     let (head, _) = decode_head(payload)?;
-    // An entry can name hundreds of queues.
+    // An index into `commands`, since an entry can name hundreds of queues.
     let mut positions = BTreeMap::new();
     let mut commands: Vec<CommandSummary> = Vec::new();
     let mut ids: Vec<MessageId> = Vec::new();

@@ -10,11 +10,11 @@ use zonemq_recording::EntryCommand;
 use crate::storage::entry::EntrySummary;
 use crate::types::{LogEntry, LogId, NodeId, Vote};
 
-/// The latest entries are kept in memory up to this size at most. Entries that are not durable yet are always kept.
+/// The most bytes of recent entries that are kept in memory. Entries that are not durable yet are kept beyond that.
 pub(super) const TAIL_BYTES: usize = 16 << 20;
 /// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 128;
-/// The most removed entries that a recording describes.
+/// The most entries that the flight recording describes when a truncation removes them.
 const MAX_DESCRIBED: usize = 100;
 
 /// The bounds and latest entries of one log.
@@ -37,7 +37,7 @@ pub(super) struct Log {
     pub(super) durable_until: u64,
     /// How often the log was truncated. An append from before a truncation does not make the new entries durable.
     pub(super) truncations: u64,
-    /// The entries that this process has appended as a leader, in order, until they are committed. Few are in flight.
+    /// The indexes of the entries that this process has appended as a leader, in order, until they are committed.
     proposed: VecDeque<u64>,
 }
 
@@ -101,7 +101,8 @@ impl Log {
         } else {
             self.first = entry.log_id.index;
         }
-        // openraft stores the vote of a leader before the first of its entries.
+        // The stored vote tells whether this node leads: openraft stores a leader's vote before the first of its
+        // entries.
         if self.vote.is_none_or(|vote| vote.leader_id.voted_for == me) {
             self.proposed.push_back(entry.log_id.index);
         }
@@ -111,7 +112,8 @@ impl Log {
         self.shorten_tail();
     }
 
-    /// Returns those of these entries that this process has proposed, and forgets them and all earlier ones.
+    /// Returns the indexes within `entries` that this process has proposed, and forgets all proposals up to the end of
+    /// that range.
     pub(super) fn take_proposed(&mut self, entries: &Range<u64>) -> Vec<u64> {
         let count = self.proposed.partition_point(|index| *index < entries.end);
         let taken = self.proposed.drain(..count);
@@ -128,7 +130,8 @@ impl Log {
         self.durable_until
     }
 
-    /// Returns by how much the entries that are not durable exceed the limit.
+    /// Sets the limit for the entries in memory. Returns the bytes by which entries that are not durable yet still
+    /// exceed it.
     pub(super) fn limit_tail(&mut self, bytes: usize) -> usize {
         self.tail_limit = bytes.min(TAIL_BYTES);
         self.shorten_tail();
@@ -145,7 +148,7 @@ impl Log {
         }
     }
 
-    /// Describes the entries after this one for a recording, at most [`MAX_DESCRIBED`]. An entry that is only on disk has
+    /// Describes the entries after `last` for a recording, at most [`MAX_DESCRIBED`]. An entry that is only on disk has
     /// an empty command.
     pub(super) fn commands_after(&self, last: Option<LogId>) -> Vec<EntryCommand> {
         let describe = |index| match self.get(index) {
@@ -161,7 +164,7 @@ impl Log {
         indexes.filter_map(describe).collect()
     }
 
-    /// Removes all later entries.
+    /// Removes all entries after `last`.
     pub(super) fn truncate_after(&mut self, last: Option<LogId>) {
         let next = last.map_or(0, |last| last.index + 1);
         if next >= self.next_index() {
@@ -180,6 +183,7 @@ impl Log {
     pub(super) fn purge_through(&mut self, log_id: LogId) {
         self.purged = Some(log_id);
         self.first = log_id.index + 1;
+        // Keep the start of the term that contains the first remaining entry.
         let begun = self
             .term_starts
             .partition_point(|start| start.index <= self.first);

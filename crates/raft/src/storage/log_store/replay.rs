@@ -5,6 +5,9 @@
 //! one step, the entries for which it may hold a responder, and the last one. A *marker* stands for each run of entries between
 //! them, which the state machine reads from the log itself. They are still there: a committed entry is removed only once
 //! a snapshot includes it.
+//!
+//! For example, if entries 1 to 900 are to be applied after a restart, and 100 fit into a step, openraft gets 1 to 100,
+//! a marker with the index 899, and 900.
 
 use std::io;
 use std::ops::Range;
@@ -16,10 +19,12 @@ use zonemq_bug_injection::{Limit, limit};
 use super::LogStore;
 use crate::types::{LogEntry, Payload};
 
-/// All groups of a node may hold a step at the same time.
+/// The most bytes of entries that are read and applied in one step. It is small, since all groups of a node may hold a
+/// step at once.
 const STEP_BYTES: usize = 512 << 10;
 
-/// Whether this stands for itself and all earlier entries that are not applied yet. An encoded batch is never empty.
+/// Whether an entry is a marker, which stands for itself and all earlier entries that are not applied yet. A marker has
+/// an empty payload, which an encoded batch never has.
 pub(crate) fn is_marker(entry: &LogEntry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(payload) if payload.0.is_empty())
 }
@@ -33,8 +38,8 @@ pub(super) fn without_commands(mut entry: LogEntry) -> LogEntry {
 }
 
 impl LogStore {
-    /// These committed entries: the first step whole, which is usually all of them, and markers in place of most others.
-    /// Each range must follow the one before.
+    /// Reads committed entries for openraft: the first step in full, which is usually all of them, and markers in place
+    /// of most others. The range of each call must follow that of the call before.
     pub(super) async fn abridged(&self, entries: Range<u64>) -> io::Result<Vec<LogEntry>> {
         let end = entries.end.min(self.locked().next_index());
         let bytes = limit(Limit::BytesInAnApplyStep, STEP_BYTES);
@@ -56,7 +61,7 @@ impl LogStore {
         Ok(found)
     }
 
-    /// The first of these committed entries, at least one. Fails if they cannot be read.
+    /// Reads one step from the start of these committed `entries`, at least one entry. Fails if it cannot be read.
     pub(crate) async fn step(&self, entries: Range<u64>) -> io::Result<Vec<LogEntry>> {
         let bytes = limit(Limit::BytesInAnApplyStep, STEP_BYTES);
         let read = self.read(entries.start, entries.end, bytes).await?;
