@@ -1,4 +1,4 @@
-//! When queues with waiting receivers may have a message next.
+//! Timers for queues with waiting receivers: the time at which each queue may next have a visible message.
 //!
 //! Each queue has only its earliest alarm, since most messages are deleted long before their timeouts end. When it is due,
 //! the state of the queue tells the next one.

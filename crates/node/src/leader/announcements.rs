@@ -1,5 +1,5 @@
-//! Sends of which a waiting receiver of a spread queue learns before their commit. Its receive then follows the send into
-//! the log, instead of beginning after it.
+//! Tells a waiting receiver of a [spread queue](zonemq_queue::spread) about a send before that send is committed. The
+//! receive then follows the send into the log, instead of beginning after its commit.
 //!
 //! A receive in the log cannot be taken back, so that receiver depends on this group until the commit, and misses the
 //! messages of other partitions. Each queue therefore has one announcement at a time, for one receiver, and a group that
@@ -15,7 +15,7 @@ use zonemq_queue::ids::QueueKey;
 
 /// A group has stalled if an announced send takes this long.
 const STALL: Duration = Duration::from_secs(1);
-/// It then makes no announcements for this time.
+/// How long a group makes no announcements after a stall.
 const PAUSE_AFTER_STALL: Duration = Duration::from_mins(1);
 
 /// The announcements of one group. Clones share them.
@@ -31,13 +31,13 @@ struct Open {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Made,
-    /// A waiting node was told.
+    /// A waiting node was told of the send.
     Told,
     /// A receive has followed the send.
     Followed,
 }
 
-/// It is dropped when the send has a reply.
+/// An open announcement. The leader drops it when the send has a reply.
 #[derive(Debug)]
 pub(crate) struct Announcement {
     all: Announcements,
@@ -60,12 +60,13 @@ impl Announcements {
         })
     }
 
-    /// Whether the caller is the one waiting node that learns of a send to this queue.
+    /// Claims the announcement of this queue for a waiting node. Returns `true` for the first caller only.
     pub(crate) fn tell(&self, queue: &QueueKey) -> bool {
         self.advance(queue, Stage::Made, Stage::Told)
     }
 
-    /// Whether the caller is the one receive that is proposed behind it.
+    /// Claims the right to propose a receive behind the announced send. Returns `true` only once, after
+    /// [`tell`](Self::tell).
     pub(crate) fn follow(&self, queue: &QueueKey) -> bool {
         self.advance(queue, Stage::Told, Stage::Followed)
     }

@@ -1,5 +1,9 @@
-//! Tracks the progress of channels. A reply waits here until the messages of its request have arrived in other
-//! groups, so that a client can publish and then receive, as with a single group.
+//! Tracks the progress of the [channels](zonemq_queue::channels) that carry messages from this group to others.
+//!
+//! A reply waits here until the messages of its request have arrived, so that a client can publish and then receive, as
+//! with a single group. Items in a channel are numbered, and arrive in order. An item that the receiving group refuses
+//! may be *passed on* into another channel, for example to a dead-letter queue, and the reply then waits for that
+//! channel too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,21 +19,21 @@ use zonemq_queue::ids::GroupId;
 
 use crate::mistakes::{Mistake, Mistakes};
 
-/// For each channel, the number after the last item of interest.
+/// A position in each channel, by receiving group: the number after the last item that a request waits for.
 type Ends = BTreeMap<GroupId, u64>;
 
 /// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
-/// A change of a spread queue waits this long for its partitions, which is enough for an election.
+/// How long a change of a spread queue waits until all partitions have a copy of it. This is enough for an election.
 const LONGEST_WAIT_FOR_COPIES: Duration = Duration::from_secs(3);
 
 /// The channels from one group. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Arrivals {
-    /// By receiving group.
+    /// The channels, by receiving group.
     channels: Arc<BTreeMap<GroupId, Channel>>,
-    /// The refused messages that no queue has taken while this node led, until the metrics take the number.
+    /// The number of refused messages that no queue has accepted while this node led. Reading the metrics resets it.
     dropped: Arc<AtomicU64>,
 }
 
@@ -44,7 +48,7 @@ struct Channel {
 struct Progress {
     /// All items before this number have arrived, or were passed on.
     end: u64,
-    /// Those that were passed on are before these numbers in their new channels.
+    /// The ends of the channels into which items were passed on.
     passed_on: Ends,
     is_stalled: bool,
     /// Whether the receiving group has had no disk space for the last delivery.
@@ -52,7 +56,7 @@ struct Progress {
 }
 
 impl Default for Arrivals {
-    /// For all groups that a cluster can have.
+    /// Creates a channel for each group that a cluster can have.
     fn default() -> Arrivals {
         Arrivals::new((0..=MAX_QUEUE_GROUPS).map(GroupId))
     }
@@ -67,13 +71,14 @@ impl Arrivals {
         }
     }
 
-    /// Waits until the items before these numbers have left their channels, or it is `in_vain`. Returns where those are
-    /// that were passed on.
+    /// Waits until the items before `ends` have left their channels, skipping channels for which waiting is `in_vain`.
+    /// Returns the ends of the channels into which items were passed on.
     async fn until_left(&self, ends: &Ends, in_vain: impl Fn(GroupId, &Progress) -> bool) -> Ends {
         let channels = ends
             .iter()
             .filter_map(|(to, end)| Some((*to, self.channels.get(to)?, *end)));
-        // For a retry: an earlier leader may have delivered the items, and the task has not looked since.
+        // Wake the delivery tasks. If this request is a retry, an earlier leader may have delivered the items
+        // unnoticed.
         channels
             .clone()
             .for_each(|(_, it, _)| it.appended.notify_one());
@@ -98,11 +103,11 @@ impl Arrivals {
             let passed_on = self.until_left(ends, is_stalled).await;
             self.until_left(&passed_on, is_stalled).await;
         };
-        // The items are durable, and arrive later.
+        // A timeout is harmless: the items are durable, and arrive later.
         let _ = timeout(LONGEST_WAIT, all).await;
     }
 
-    /// Whether all queue groups acknowledge the items before these numbers in time.
+    /// Waits until all queue groups have acknowledged the items before `ends`. Returns `false` after a timeout.
     pub(super) async fn wait_for_copies(&self, ends: &Ends) -> bool {
         let all = async {
             self.wait_for(ends).await;
@@ -111,7 +116,8 @@ impl Arrivals {
         timeout(LONGEST_WAIT_FOR_COPIES, all).await.is_ok()
     }
 
-    /// A purge does not wait for a group whose disks are full: it is what frees them.
+    /// Waits until the items before `ends` have left their channels. A purge does not wait for a group whose disks are
+    /// full, because the purge is what frees them.
     pub(super) async fn wait_without_limit(&self, ends: &Ends, is_purge: bool) {
         self.until_left(ends, |_, now| is_purge && now.is_refused)
             .await;
@@ -123,7 +129,8 @@ impl Arrivals {
         }
     }
 
-    /// For an empty channel, which is not stalled. Returns at once if something was appended since the last call.
+    /// Waits until an item is appended to an empty channel, which no longer counts as stalled. Returns at once if
+    /// something was appended since the last call.
     pub(crate) async fn until_appended(&self, to: GroupId) {
         self.change(to, |now| now.is_stalled = false);
         match self.channels.get(&to) {
@@ -132,7 +139,8 @@ impl Arrivals {
         }
     }
 
-    /// A channel that gets further is not stalled any more. `passed_on` tells where its items may have gone instead.
+    /// Records that the items before `end` have left a channel. Any progress ends a stall. `passed_on` returns the ends
+    /// of the channels into which they may have been passed on.
     pub(crate) fn note_left(
         &self,
         to: GroupId,
@@ -151,7 +159,7 @@ impl Arrivals {
         });
     }
 
-    /// The same if the receiving group has taken all items.
+    /// Records that the receiving group has accepted all items before `end`.
     pub(crate) fn note_arrived(&self, to: GroupId, end: u64) {
         self.note_left(to, end, || None);
     }
@@ -164,7 +172,8 @@ impl Arrivals {
         self.change(to, |now| now.is_refused = is_refused);
     }
 
-    /// Counts and logs the messages that the events of an entry tell of as dropped.
+    /// Counts the messages that the events of an entry report as dropped, and logs those that should have returned to
+    /// their queue.
     pub(super) fn count_dropped(&self, events: &[Event], mistakes: &Mistakes) {
         for event in events {
             if let Event::Dropped { queue, is_copy } = event {

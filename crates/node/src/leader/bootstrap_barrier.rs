@@ -1,4 +1,5 @@
-//! Delays the first queue of a new cluster until its rules version is settled.
+//! Delays the first queue of a new cluster until its rules version, the version of the state machine's behaviour, is
+//! settled.
 
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use zonemq_raft::Group;
 
 /// Initial nodes that have not registered within this time are not waited for.
 const MAX_WAIT: Duration = Duration::from_secs(1);
-/// Further time if all of them have registered. Each rules version is a log entry, which takes long on a slow machine.
-/// Both times together are shorter than the default timeout of a request.
+/// The additional wait if all initial nodes have registered. Each step of the rules version is a log entry, which takes
+/// long on a slow machine. Both waits together are shorter than the default request timeout.
 const MAX_UPGRADE_WAIT: Duration = Duration::from_secs(7);
 
 /// Whether the newest rules that all nodes support are in force, as far as this node knows.
@@ -18,14 +19,14 @@ const MAX_UPGRADE_WAIT: Duration = Duration::from_secs(7);
 pub(crate) struct BootstrapBarrier(watch::Receiver<bool>);
 
 impl BootstrapBarrier {
-    /// False at first.
+    /// Creates a closed barrier, and the sender that opens it with `true`.
     pub(crate) fn channel() -> (watch::Sender<bool>, BootstrapBarrier) {
         let (sender, barrier) = watch::channel(false);
         (sender, BootstrapBarrier(barrier))
     }
 
-    /// Waits in a new cluster before its first queue is created. Once there is one, new rules have to wait in case of
-    /// a downgrade.
+    /// In a new cluster, waits until the rules version is settled. Once a queue exists, new rules are held back to
+    /// allow a downgrade.
     pub(crate) async fn wait(&self, group: &Group) {
         if group.read(State::is_new) {
             let mut barrier = self.0.clone();

@@ -20,9 +20,10 @@ use super::service::LeaderService;
 const PAUSE: Duration = Duration::from_millis(500);
 /// With very many queues, the pause is this many times as long as a check.
 const PAUSE_FACTOR: u32 = 100;
-/// Queues to update at once; the next check finds the others.
+/// The most queues that one check updates. The next check finds the others.
 const MAX_QUEUES_PER_CHECK: usize = 1_000;
-/// Fewer, because a publish lists the subscriptions of its topic.
+/// The most topics that one check updates. It is lower than for queues, because a publish lists the topic's
+/// subscriptions.
 const MAX_TOPICS_PER_CHECK: usize = 100;
 
 /// Runs until the group ends.
@@ -34,7 +35,7 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
         let began = Instant::now();
         let now = group.time().now();
         let mut commands = group.read(|state| due_commands(state, now));
-        // Its retention period may have been raised since.
+        // Skip a queue that a recovery has set back: its retention period may have been raised since.
         commands.retain(|command| match command {
             Command::GetQueueAttributes { queue } => !service.is_set_back(queue),
             _ => true,

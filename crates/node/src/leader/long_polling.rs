@@ -1,5 +1,9 @@
 //! The lists of receivers that wait at the leader, without a log entry. For each message that becomes visible, by a
 //! send or at the end of a delay or visibility timeout, one receiver is woken.
+//!
+//! Each queue has a first-come, first-served list. A wake-up is only a hint, and must never be lost: a receiver that
+//! leaves passes it on, and an alarm soon wakes another receiver if the message is still there. A receiver that finds
+//! nothing returns to its old position.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,10 +22,10 @@ use super::alarms::Alarms;
 use super::announcements::Announcements;
 use super::protocol::LongPoll;
 
-/// Alarms refer to queue time, which continues while the machine sleeps. Timers do not, so none is longer
-/// than this.
+/// The longest sleep between checks of the alarms. Alarms are in queue time, which unlike timers runs on while the
+/// machine sleeps.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
-/// When a receiver was woken, the next one is woken at least this much later.
+/// The granularity of the alarm that wakes another receiver after a wake-up: see [`Waiters::wake_another_soon`].
 const WAKE_NEXT_MILLIS: u64 = 100;
 
 /// Waiting receivers by queue. Clones share them.
@@ -45,7 +49,7 @@ struct WaitLists {
     next_number: u64,
 }
 
-/// A receive that a send may propose for its receiver.
+/// A waiting long poll whose receive the leader may propose in the same entry as a send.
 #[derive(Debug)]
 pub(crate) struct Offer {
     pub(crate) poll: LongPoll,
@@ -53,13 +57,13 @@ pub(crate) struct Offer {
     pub(crate) lease: Option<Lease>,
 }
 
-/// What a woken receiver gets: the reply to come, if its receive is proposed already.
+/// The result of a wake-up: the pending reply if the receive was proposed with a send, and otherwise `None`.
 pub(crate) type Wakeup = Option<PendingReply>;
 
 #[derive(Debug)]
 struct Position {
     number: u64,
-    /// Missing if the node sends the receive itself: for a spread queue, or under rules before 11.
+    /// `None` if the receiver's node sends the receive itself: for a spread queue, or before rules version 11.
     offer: Option<Arc<Offer>>,
     wake: oneshot::Sender<Wakeup>,
 }
@@ -91,12 +95,12 @@ impl WaitLists {
         self.alarms = Alarms::default();
     }
 
-    /// Returns whether this alarm is the earliest now.
+    /// Sets the alarm of a queue that has waiting receivers. Returns whether it is the earliest alarm now.
     fn set_alarm(&mut self, at: Millis, queue: &QueueKey) -> bool {
         self.by_queue.contains_key(queue) && self.alarms.set(at, queue)
     }
 
-    /// Adds a receiver at its position: behind those with smaller numbers.
+    /// Adds a receiver to a queue's list, behind those with smaller numbers. Numbers are given in the order of arrival.
     fn insert(
         &mut self,
         queue: &QueueKey,
@@ -135,7 +139,7 @@ impl WaitLists {
             Event::VisibleAt { queue, stamp } => {
                 self.set_alarm(stamp, &queue);
             }
-            // They find out that the queue is gone or spread, and report it.
+            // Wake all receivers, so that they find out that the queue is gone or spread.
             Event::QueueDeleted { queue } | Event::QueueSpread { queue } => {
                 self.wake(&queue, u64::MAX);
                 self.alarms.remove(&queue);
@@ -156,7 +160,7 @@ impl Waiters {
         self.shared.lists.lock()
     }
 
-    /// Adds a receiver at the end.
+    /// Adds a receiver at the end of a queue's list.
     pub(crate) fn join(&self, queue: &QueueKey, offer: Option<Arc<Offer>>) -> Waiter {
         let mut lists = self.locked();
         let number = lists.next_number;
@@ -203,8 +207,8 @@ impl Waiters {
         }
     }
 
-    /// A receiver that was woken may disconnect, perhaps on another node, before it receives. Then the next one gets
-    /// the message.
+    /// Sets an alarm for 100 to 200 ms from now. A woken receiver may disconnect before it receives, and the alarm then
+    /// wakes the next one.
     pub(super) fn wake_another_soon(&self, now: Millis, queue: &QueueKey) {
         // Rounded, so that many queues share one timer.
         self.wake_at(
@@ -213,9 +217,10 @@ impl Waiters {
         );
     }
 
-    /// Sets the next alarms as well. A receiver cannot be relied on for that: it may be leaving.
+    /// Wakes a receiver of each queue whose alarm is due, and sets the next alarms. That is not left to receivers,
+    /// which may leave.
     fn fire_alarms(&self, now: Millis, readiness: impl Fn(&QueueKey) -> Readiness) {
-        // Unlocked afterwards, since others lock the lists while they read the state.
+        // Release the lock before reading the state: other tasks lock the lists while they read the state.
         let due = self.locked().alarms.take_due(now);
         for queue in &due {
             match readiness(queue) {
@@ -305,7 +310,8 @@ impl Waiter {
         wakeup
     }
 
-    /// Leaves the position. Afterwards nobody else proposes the receive, unless that has just happened.
+    /// Leaves the list, so that no send can propose the receive any more. Returns the pending reply if one has just
+    /// done so.
     pub(crate) fn leave(&mut self) -> Wakeup {
         let mut woken = self.woken.take()?;
         woken.close();

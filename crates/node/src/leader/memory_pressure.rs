@@ -13,7 +13,8 @@ impl LeaderService {
     pub(super) async fn has_memory_for(&self, request: &Request) -> bool {
         match self.verdict(request) {
             Verdict::Accept => true,
-            // Boxed, so that the future of other sends stays small. The memory may fill up meanwhile.
+            // Boxed, so that the future of other sends stays small. Judged again after the wait, since memory may have
+            // filled up.
             Verdict::SlowDown => {
                 Box::pin(self.slowdown.wait(&request.command)).await
                     && self.verdict(request) != Verdict::Refuse
@@ -32,7 +33,7 @@ impl LeaderService {
         })
     }
 
-    /// Whether this replica, whose state this is, knows that a queue is being consumed.
+    /// Whether this replica knows that a queue is being consumed. `state` is the replica's own state.
     pub(crate) fn is_consumed(&self, state: &State, queue: &QueueKey) -> bool {
         let last_receive = self.message_counters.last_receive(queue);
         slowdown::is_consumed(state, queue, last_receive, self.group.time().now())

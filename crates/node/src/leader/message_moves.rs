@@ -1,4 +1,5 @@
-//! Drives message move tasks: while this node leads, it proposes their next steps.
+//! Drives message move tasks: while this node leads, it proposes their next steps. Such a task, from
+//! `StartMessageMoveTask`, moves messages out of a dead-letter queue.
 //!
 //! The state machine decides how many messages a step moves. So an extra step of a former leader moves nothing.
 
@@ -18,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Pause between checks for tasks that were started at an earlier leader.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs until the group ends. `started` is notified when this node has started a task.
+/// Runs until the group ends. `service.move_task_started` wakes it when this node has started a task.
 pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
     let group = &service.group;
     let mut pauses = interval(PAUSE);
@@ -27,7 +28,7 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
     let leads = |now: &Leadership| now.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
         if group.read(|state| state.running_move_tasks().next().is_none()) {
-            // Either way, the tasks are checked again.
+            // Whether notified or timed out, the tasks are checked again.
             let _ = timeout(IDLE_PAUSE, service.move_task_started.notified()).await;
             continue;
         }

@@ -1,11 +1,14 @@
 //! Limits how often a receive is repeated. Each attempt may cost a log entry, and nothing proves that a queue which looks
 //! ready will ever return a message.
+//!
+//! The first 16 attempts are free, and each 50 ms since the start earns one more: after 20 empty attempts, the next one
+//! is made no earlier than 200 ms after the start.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// Losing a message to a faster receiver is normal, and must not delay the next attempt.
+/// The number of empty attempts without any delay. Losing a message to a faster receiver is normal.
 const FREE_ATTEMPTS: u32 = 16;
 /// The time in which a receive earns one more attempt.
 const INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,8 @@
 //! Requests about [spread queues](zonemq_queue::spread) at the leader of a partition.
+//!
+//! A *partition* is the part of such a queue in one group. The queue's *home* is the group that its name maps to. The
+//! home has its settings, and sends *copies* of each change to the other partitions through
+//! [channels](zonemq_queue::channels).
 
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::{Delivery, GroupCommand};
@@ -16,8 +20,8 @@ impl LeaderService {
         self.group.read(|state| state.spread_of(queue))
     }
 
-    /// Whether [`reply_of_partition`](Self::reply_of_partition) must see a command whose router knows nothing of
-    /// partitions. A standard queue takes sends at home, whether or not it is spread.
+    /// Whether [`reply_of_partition`](Self::reply_of_partition) must see a command whose router does not know the queue
+    /// as spread. A standard queue accepts sends at its home whether or not it is spread.
     pub(super) fn may_need_partitions(&self, command: &Command) -> bool {
         match command {
             Command::SendMessages { queue, .. } => {
@@ -33,7 +37,8 @@ impl LeaderService {
         }
     }
 
-    /// The reply to a request that this partition does not execute. `known` is what its router knows of the queue.
+    /// The reply to a request that needs no log entry in this partition, or `None` if it must be executed. `known` is
+    /// what the request's router knows of the queue.
     pub(super) async fn reply_of_partition(
         &self,
         known: Option<Spread>,
@@ -50,7 +55,7 @@ impl LeaderService {
         if known.is_none() && messages.is_some() && self.spreads_before_send(queue) {
             self.spread(queue.clone()).await?;
         }
-        // One reading, since a stored reply goes before all that has happened to the queue since.
+        // Read the state only once: a stored reply takes precedence over all that has happened to the queue since.
         let refusal = self
             .group
             .read(|state| match (known, state.spread_of(queue)) {
@@ -73,7 +78,8 @@ impl LeaderService {
         if matches!(refusal, Some(Err(CommandError::IsSpread(_))))
             && request.command.changes_state()
         {
-            // An earlier attempt may have passed this check, and be on its way into the log. This entry follows it.
+            // An earlier attempt may have passed this check, and be on its way into the log. Commit an entry behind it
+            // to find out.
             let queue = queue.clone();
             self.propose_own(Command::GetQueueUrl { queue }).await?;
             return Ok(refusal.filter(|_| !self.has_reply(request.id)));
@@ -94,8 +100,9 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Executes a command that the partitions of a spread queue get a copy of. While an earlier change has not reached
-    /// all of them, this may be its retry, whose error would read as "already done".
+    /// Executes a command that changes a queue, and waits until all partitions have a copy of the change. If it fails
+    /// while an earlier change is still on its way, it may be that change's retry. Its error would read as "already
+    /// done", so it waits too.
     pub(super) async fn change_queue(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
         let queue = request.command.queue().cloned();
         let is_move = matches!(request.command, Command::StartMessageMoveTask { .. });
@@ -119,14 +126,16 @@ impl LeaderService {
         Ok(reply)
     }
 
-    /// Whether this is the home of a spread queue, and a recovery has set it back. The cluster's own group then knows more.
+    /// Whether this group is the home of a spread queue, and a recovery has set it back to an older state of that queue
+    /// than the cluster's own group knows.
     pub(crate) fn is_set_back(&self, queue: &QueueKey) -> bool {
         let cluster = self.cluster_group.as_ref();
         let known = cluster.and_then(|it| it.read(|state| state.spread_of(queue)));
         known.is_some_and(|known| self.group.read(|state| state.is_behind(queue, known)))
     }
 
-    /// Such a home serves nothing until it is repaired: it would go by old settings, and copy them. The router retries.
+    /// Fails if this group is the home of one of these queues and [was set back](Self::is_set_back). Until it is
+    /// repaired, it would use old settings and copy them to the partitions. The router retries.
     pub(super) fn refuse_if_set_back<'q>(
         &self,
         queues: impl IntoIterator<Item = &'q QueueKey>,
@@ -137,8 +146,9 @@ impl LeaderService {
         Ok(())
     }
 
-    /// The same for a delivery, which holds up its whole channel. A replica of the cluster's own group that is cut off
-    /// does not learn of a deletion, and takes the home for set back as long as that lasts. The sender then decides.
+    /// Like [`refuse_if_set_back`](Self::refuse_if_set_back), for a delivery, whose refusal holds up its whole channel.
+    /// If this node is cut off from the cluster's own group, it may have missed a deletion. A queue that does not exist
+    /// here is then left to the sender to judge.
     pub(super) fn refuse_delivery_if_set_back(
         &self,
         delivery: &Delivery,
@@ -152,7 +162,8 @@ impl LeaderService {
         self.refuse_if_set_back(queues.filter(|it| is_informed || exists(it)))
     }
 
-    /// Whether the sender must find out first if a queue was deleted, or if its partition here is yet to come.
+    /// Whether a delivery must go back to its sender, to find out if a queue was deleted or its partition here is yet
+    /// to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
         let may_have_forgotten = delivery.destinations().any(|it| self.is_set_back(it))
             && self
@@ -173,15 +184,16 @@ impl LeaderService {
         queue: &QueueKey,
         groups: Option<Vec<String>>,
     ) -> Result<LeaderReply, ProposeError> {
-        // Most groups that are asked have nothing for the queue, and their slow disks must not hold it up.
+        // No log entry is needed: most groups that are asked have nothing for the queue, and their slow disks must not
+        // hold it up.
         self.ensure_current().await?;
-        // Twice, because the home can pass a message on.
+        // Twice, because the home can pass a message on into another channel.
         for _ in 0..2 {
             let ends = match &groups {
                 Some(groups) => self
                     .group
                     .read(|state| state.channel_ends_of_groups(queue, groups)),
-                // A clone, so that no entry waits for the scan.
+                // Scan a clone of the state, so that applying entries does not wait for the scan.
                 None => self.group.read(State::clone).channel_ends_of_queue(queue),
             };
             self.arrivals
@@ -191,7 +203,8 @@ impl LeaderService {
         Ok(LeaderReply::Done(Ok(Outcome::Done)))
     }
 
-    /// The reply to a change of a spread queue, once all its partitions go by it.
+    /// Waits until all partitions have a copy of a change of a spread queue. Returns `reply`, or `CopiesPending` after
+    /// a timeout.
     pub(super) async fn after_copies(&self, reply: Reply) -> Reply {
         let Ok(Outcome::Sending(sending)) = reply else {
             return reply;

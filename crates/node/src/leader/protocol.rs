@@ -1,4 +1,5 @@
-//! Requests of a router to the leader, and the replies. These types define the format on the link between nodes.
+//! Requests of a node's router to the leader of a group, and the replies. "Since rules N" names the rules version from
+//! which a request may be sent. These types define the format on the link between nodes.
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::cluster::requester::Requester;
@@ -19,14 +20,16 @@ pub(crate) enum LeaderRequest {
     /// Check what a command requires of the queues of this group, without executing it. Only in clusters with queue
     /// groups.
     Check(Option<Box<Requester>>, Box<Command>),
-    /// Wait until the leader's node has applied this entry of the cluster's own group, and its group goes by that.
-    /// Leaders of earlier releases do not know it: with one group, it is sent for `/admin/reset` only.
+    /// Wait until the leader's node has applied the entry with this index in the cluster's own group, and the leader's
+    /// group follows it. Earlier releases do not know this request, so with one group it is sent for `/admin/reset`
+    /// only.
     CatchUp(u64),
     /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
     ExecutePart(Option<Box<Requester>>, Box<Request>),
     /// Wait for messages, and receive them. Since rules 11.
     LongPoll(Box<LongPoll>),
-    /// Execute a command in one partition of a spread queue, for a router that knows this much of it. Since rules 12.
+    /// Execute a command in one partition of a spread queue. The `Spread` is what the router knows of the queue. Since
+    /// rules 12.
     ToPartition(Box<Spread>, Option<Box<Requester>>, Box<Request>),
     /// Wait until the messages for a queue that are in the channels of this group have arrived: those of some message
     /// groups, or all. Since rules 13.
@@ -34,7 +37,7 @@ pub(crate) enum LeaderRequest {
 }
 
 impl LeaderRequest {
-    /// The part of it that may enter the log.
+    /// The request that may be proposed to the log, if there is one.
     pub(crate) fn proposal_mut(&mut self) -> Option<&mut Request> {
         match self {
             LeaderRequest::Execute(request)
@@ -49,7 +52,7 @@ impl LeaderRequest {
         }
     }
 
-    /// The queue of this group that it is about.
+    /// The queue of this group that the request is about.
     pub(super) fn queue(&self) -> Option<&QueueKey> {
         match self {
             LeaderRequest::Execute(request)
@@ -72,9 +75,9 @@ pub(crate) struct LongPoll {
     pub(crate) request: Box<Request>,
     /// The node to which the receiver is connected.
     pub(crate) node: u64,
-    /// Time that has passed already, here or on earlier leaders.
+    /// How long the receiver has already waited, here or at earlier leaders.
     pub(crate) waited_millis: u64,
-    /// The node shuts down, and only asks for what an earlier attempt may have received.
+    /// Whether the receiver's node is shutting down, and only asks for what an earlier attempt may have received.
     pub(crate) is_last: bool,
 }
 
@@ -83,7 +86,7 @@ pub(crate) struct WaitingReceiver {
     pub(crate) queue: QueueKey,
     /// Total wait time; the default of the queue if absent.
     pub(crate) wait_time: Option<Seconds>,
-    /// Time that has passed already, here or on earlier leaders.
+    /// How long the receiver has already waited, here or at earlier leaders.
     pub(crate) waited_millis: u64,
 }
 
@@ -97,7 +100,7 @@ pub(crate) enum LeaderReply {
     Ready,
     /// The last entry that the leader has applied, after it has caught up.
     Applied(u64),
-    /// A partition has no message yet for a receiver that may wait this long in all.
+    /// A partition of a spread queue has no message yet. The value is the receiver's total wait time.
     NothingWithin(Seconds),
 }
 

@@ -1,5 +1,6 @@
-//! Before the leader of a queue group serves a request, the group gets the directory, and follows the rules, the clock and
-//! the access keys of the cluster's own group.
+//! Keeps a queue group in step with the cluster's own group (group 0). Before its leader serves a request, the group
+//! commits the directory of groups, and catches up with the rules version, the clock offset and the revision of the
+//! access keys.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -20,7 +21,8 @@ use crate::statistics::message_counts::MessageCounters;
 use crate::statistics::queue_history::QueueHistory;
 
 impl LeaderService {
-    /// The service of a queue group, which shares the parts of the node with this one of the cluster's own group.
+    /// Creates the service of a queue group. `self` is the service of the cluster's own group, whose node-wide parts it
+    /// shares.
     pub(crate) fn for_queue_group(
         &self,
         group: Arc<Group>,
@@ -45,9 +47,9 @@ impl LeaderService {
         }
     }
 
-    /// Fails if this node does not lead, or if its copy of the cluster's group is behind. Without the secrets in there,
-    /// it would store bodies unencrypted, and could not decrypt the others. With old access keys, it would accept deleted
-    /// ones.
+    /// Brings this queue group up to date with `cluster`. Fails if this node does not lead, or if its replica of the
+    /// cluster's group is behind: without the secrets, it could neither encrypt nor decrypt bodies, and with old access
+    /// keys it would accept deleted ones.
     pub(super) async fn prepare_queue_group(&self, cluster: &Group) -> Result<(), ProposeError> {
         self.ensure_current().await?;
 
@@ -92,7 +94,8 @@ impl LeaderService {
         })
     }
 
-    /// Whether this node lacks the awaited entry, and has no leader to get it from.
+    /// Whether this node lacks the entry of the cluster's own group that it was told to await, and has no leader to get
+    /// it from.
     pub(super) fn is_cut_off_from_change(&self) -> bool {
         self.cluster_group.as_ref().is_some_and(|cluster| {
             cluster.applied_index() < self.awaited_entry.load(Relaxed)
@@ -100,7 +103,8 @@ impl LeaderService {
         })
     }
 
-    /// What this queue group has recorded, and what this node knows of the cluster's own group.
+    /// Returns the revisions that this queue group has recorded, and then those of this node's replica of the cluster's
+    /// own group.
     pub(crate) fn revisions(&self, cluster: &Group) -> (Revisions, Revisions) {
         let own = self.group.read(|state| Revisions {
             rules: state.cluster().rules,
@@ -120,7 +124,7 @@ impl LeaderService {
     }
 }
 
-/// The parts of the cluster's own group that must never go back for a queue group.
+/// The versions of the rules and of the access keys. A queue group must never go back to earlier ones.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Revisions {
     rules: RulesVersion,

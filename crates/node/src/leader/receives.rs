@@ -1,6 +1,9 @@
-//! Receives at the leader. One that would find nothing costs no log entry. A long poll waits, and is proposed in the
-//! entry of the send for which it has waited, so that the message arrives after one commit. A receiver of a spread
-//! queue waits for many partitions, so none can take its receive. It gets an [announcement](super::announcements) instead.
+//! Executes receives at the leader.
+//!
+//! A receive that would find nothing costs no log entry, but only a confirmed leader may answer that a queue is empty.
+//! A long poll waits, and is proposed in the same entry as the send that it waited for, so the message arrives after
+//! one commit. A receiver of a spread queue waits for many partitions at once, so no single leader may propose its
+//! receive. It gets an [announcement](super::announcements) instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,20 +26,23 @@ use crate::body_memory::{Reservation, SMALL_BYTES};
 
 /// The most receivers that one send or publish considers. Others are woken after its commit.
 const MAX_OFFERS: usize = 128;
-/// Nodes and routers pause for longer than this before they repeat a receive at the same leader.
+/// A long poll that has already waited this long may be a retry: nodes and routers pause longer before they retry at
+/// one leader.
 const REPEATED_AFTER_MILLIS: u64 = 10;
 
 /// Why a receiver waits no longer.
 enum End {
     /// There may be a message.
     Message(Wakeup),
-    /// Its node must ask again: it does not respond and would not get the message, or the queue was spread.
+    /// The receiver's node must ask again: it may be unreachable and would not get the message, or the queue was
+    /// spread.
     AskAgain,
     Deadline,
 }
 
 impl LeaderService {
-    /// Proposes a receive if the log must decide; otherwise there is nothing to receive.
+    /// Executes a receive without waiting. It is proposed only if it may find a message, or the state machine must
+    /// decide otherwise.
     pub(super) async fn receive(
         &self,
         request: Box<Request>,
@@ -62,7 +68,7 @@ impl LeaderService {
             }
         };
         let follows_send = self.waiters.announcements.follow(&queue);
-        // The log also decides on queues that do not exist, and on short polls above the in-flight limit.
+        // The state machine also decides on queues that do not exist, and on short polls above the in-flight limit.
         let must_be_logged = || match self.readiness(&queue) {
             Readiness::Now | Readiness::NoQueue => true,
             Readiness::At(_) | Readiness::Empty => {
@@ -71,7 +77,7 @@ impl LeaderService {
             }
         };
         if attempt_id.is_none() && !must_be_logged() {
-            // Only then has a new leader applied everything that its predecessor acknowledged.
+            // Before it answers "empty", a new leader must have applied everything that its predecessor acknowledged.
             if is_long {
                 self.ensure_current().await?;
             } else {
@@ -87,7 +93,7 @@ impl LeaderService {
         }
         let reply = self.group.propose_unread(self.fitted(request)).await;
         let reply = self.after_receive(&queue, reply).await?;
-        // Another receiver was faster.
+        // A long poll that finds nothing was overtaken by another receiver, and waits on.
         Ok(if is_long && is_empty(&reply) {
             nothing_yet()
         } else {
@@ -103,7 +109,7 @@ impl LeaderService {
         else {
             return Ok(LeaderReply::nothing());
         };
-        // The previous leader may have committed this receive.
+        // The previous leader may have committed this receive, so its entries must be applied first.
         self.ensure_current().await?;
         if self.may_need_partitions(&poll.request.command)
             && let Some(reply) = Box::pin(self.reply_of_partition(None, &poll.request)).await?
@@ -190,8 +196,8 @@ impl LeaderService {
         Ok(LeaderReply::Ready)
     }
 
-    /// Takes the receives of as many waiting receivers as the messages of this command need, and announces the
-    /// other messages.
+    /// Takes as many waiting receives as the messages of a send or publish can satisfy, to be proposed in the same
+    /// entry. If messages remain and receivers still wait, it also announces the send.
     pub(super) fn waiting_receives(&self, command: &Command) -> (Vec<Attached>, Vec<Announcement>) {
         let (mut receives, mut offers_left) = (Vec::new(), MAX_OFFERS);
         let mut announcements = Vec::new();
@@ -255,7 +261,8 @@ impl LeaderService {
         }
     }
 
-    /// Waits in the list. The receiver has left its position afterwards.
+    /// Waits in the queue's list until there may be a message, or the wait ends otherwise. `node` is the receiver's
+    /// node for a long poll, and `None` for a `Wait` request.
     async fn until_end(
         &self,
         waiter: &mut Waiter,
@@ -305,7 +312,8 @@ impl LeaderService {
         }
     }
 
-    /// The reply to the receive of a long poll, which is proposed now unless a send has done that.
+    /// Gets the reply to a long poll's receive: from the entry of a send that has proposed it, or else by proposing it
+    /// now.
     async fn hand_out(
         &self,
         poll: &LongPoll,
@@ -368,7 +376,8 @@ impl LeaderService {
             .decrypt_reply(self.group.read_bodies(reply).await?))
     }
 
-    /// One publish can answer a thousand receivers. Reading all their bodies in a row would also delay the heartbeats.
+    /// Reserves memory for the bodies of a large reply, and waits for its turn to read them. One publish can answer a
+    /// thousand receivers, and reading all their bodies in a row would delay the heartbeats.
     async fn make_room(&self, bytes: u64) -> Reservation {
         let reserved = self.replies.reserve(bytes).await;
         self.admission.admitted_with(bytes).await;
@@ -387,8 +396,8 @@ impl LeaderService {
         })
     }
 
-    /// An attempt of a [resumable](RequestId::is_resumable) receive always comes with its first id. This skips the ids
-    /// under which it has found nothing, since those replies would be repeated for ever.
+    /// Advances the id of a [resumable](RequestId::is_resumable) receive past the ids under which it has found nothing,
+    /// since those stored replies would be repeated for ever. Each attempt arrives with its first id.
     pub(super) async fn choose_id(&self, request: &mut Request) -> Result<(), ProposeError> {
         self.ensure_current().await?;
         while self.group.read(|state| state.has_found_nothing(request.id)) {
@@ -397,8 +406,9 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Commits the fence for an attempt of a resumable receive. The reply is `Exists` if that has taken messages. It
-    /// neither reads their bodies, nor waits for the dead letters of that attempt.
+    /// Commits a fence: an empty delete under the id of an earlier attempt of a resumable receive
+    /// (`routing/resumable.rs`). The reply is `Exists` if that attempt has taken messages. This neither reads their
+    /// bodies, nor waits for its dead letters.
     pub(super) async fn fence(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
         let reply = self.group.propose_unread(request).await?;
         Ok(LeaderReply::Done(reply.map(|outcome| {

@@ -1,4 +1,9 @@
 //! Request ids: this node numbers its requests, and tracks which of them are finished.
+//!
+//! These are the client sessions of the Raft dissertation (Ongaro, 2014, section 6.3), with the node as the client. A
+//! request has the same id in each retry, and the state machine answers a known id with the stored reply. Each request
+//! also carries the lowest number that is still open, below which replies are dropped: with 5 and 7 open, it says 5,
+//! and the reply to 6 stays.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,15 +25,15 @@ pub(crate) struct Session {
 #[derive(Debug)]
 struct Numbers {
     next: u64,
-    /// In order. Requests finish nearly in this order, too.
+    /// The numbers of the open requests, in ascending order. Requests finish nearly in this order, too.
     open: VecDeque<u64>,
-    /// The number of sessions for long polls so far, and those that are not in use.
+    /// The number of sessions that were created for long polls. `unused` has those that can be used again.
     lone_sessions: u64,
     unused: Vec<SessionId>,
 }
 
 impl Session {
-    /// `id` must be unique among all nodes: random bits.
+    /// Creates a session. `id` must be unique among all nodes, so callers pass random bits.
     pub(crate) fn new(id: u64) -> Session {
         Session {
             id: SessionId(id),
@@ -41,7 +46,8 @@ impl Session {
         }
     }
 
-    /// A session with the same id: each group knows only its own sessions.
+    /// A new session with the same id, for another group. Each group knows only its own sessions, so they cannot
+    /// collide.
     pub(crate) fn for_another_group(&self) -> Session {
         Session::new(self.id.0)
     }
@@ -55,8 +61,8 @@ impl Session {
         self.numbers.lock().open.len()
     }
 
-    /// Numbers a request that stays open for long. It has a session to itself meanwhile, so that it keeps no other
-    /// reply in memory. The state machine learns of that session only if the request is proposed.
+    /// Numbers a request that stays open for a long time. It has a session to itself meanwhile, so that it keeps no
+    /// other reply in memory. The state machine learns of that session only if the request is proposed.
     pub(crate) fn begin_alone(self: &Arc<Self>) -> LoneTicket {
         let mut numbers = self.numbers.lock();
         let session = numbers.unused.pop().unwrap_or_else(|| {
@@ -115,7 +121,7 @@ impl Drop for LoneTicket {
     }
 }
 
-/// An open request.
+/// An open request. Dropping the ticket finishes it.
 #[derive(Debug)]
 pub(crate) struct Ticket {
     session: Arc<Session>,
@@ -138,7 +144,7 @@ impl Ticket {
                 session: self.session.id,
                 sequence: self.sequence,
             },
-            // This ticket is open, so there is a first one.
+            // The lowest open number. This ticket is open, so the list is not empty.
             finished_below: numbers.open.front().copied().unwrap_or(self.sequence),
             requester: None,
             max_bytes: None,

@@ -1,4 +1,7 @@
-//! Which standard queues are busy: those whose sends keep waiting for their commits.
+//! Finds the busy standard queues, which the leader then [spreads](zonemq_queue::spread) over several groups.
+//!
+//! By Little's law, the time that a queue's sends have waited for their commits, divided by the length of the period,
+//! is the average number of waiting sends. 3,200 small sends of 20 ms each in one second make 64, which is busy.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -10,18 +13,18 @@ use tokio::time::Instant;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 
-/// The load of queues is judged this often.
+/// The length of one period of measurement.
 pub(crate) const PERIOD: Duration = Duration::from_secs(1);
-/// A queue is busy in a period if so many of its sends were waiting for their commit, on average.
+/// A queue is busy in a period if at least this many of its sends were waiting for their commit, on average.
 const BUSY_SENDS: u32 = 64;
-/// So much content counts as one more send.
+/// A send counts once more for each of this many bytes of content.
 const BYTES_PER_SEND: usize = 8 << 10;
-/// It is spread after so many busy periods in a row.
+/// A queue is spread after this many busy periods in a row.
 const BUSY_PERIODS: u32 = 10;
 /// The most queues that are spread in one period.
 const MAX_SPREADS: usize = 256;
 
-/// How long the sends to each standard queue of a group have waited in this period.
+/// The total time that the sends to each standard queue of a group have waited in this period.
 #[derive(Debug, Default)]
 pub(crate) struct SendLoad {
     /// Whether busy queues are spread now.
@@ -57,13 +60,13 @@ impl SendLoad {
         *self.waited.lock().entry(send.queue).or_default() += send.since.elapsed() * send.weight;
     }
 
-    /// Ends the period.
+    /// Ends the period, and returns the total waiting time of each queue's sends.
     pub(crate) fn take(&self) -> BTreeMap<QueueKey, Duration> {
         std::mem::take(&mut *self.waited.lock())
     }
 }
 
-/// For how many periods in a row queues have been busy.
+/// For each busy queue, the number of periods in a row in which it has been busy.
 #[derive(Debug, Default)]
 pub(crate) struct Streaks {
     by_queue: BTreeMap<QueueKey, u32>,
@@ -71,8 +74,9 @@ pub(crate) struct Streaks {
 }
 
 impl Streaks {
-    /// Returns the queues to spread after a period. Those of the cluster's own group are also judged `together`, since
-    /// every node stores them. A period without commits, as during an election, does not count.
+    /// Returns the queues to spread after a period. With `together`, the queues that are not busy alone are also judged
+    /// by their sum. That is for the cluster's own group, which every node stores. A period without commits, as during
+    /// an election, does not count.
     pub(crate) fn judge(
         &mut self,
         waited: BTreeMap<QueueKey, Duration>,

@@ -1,4 +1,5 @@
-//! The leader's service: checks commands, and proposes them.
+//! The leader's service: checks each request against policies, memory and disk space, and proposes it to the group's
+//! log.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -39,8 +40,8 @@ use crate::statistics::partition_readings::PartitionReadings;
 use crate::statistics::queue_history::QueueHistory;
 use crate::statistics::topic_counts::TopicCounts;
 
-/// A publish whose commit has taken this long does not wait for its copies in other groups, which will be slow too: it could
-/// time out although it is stored.
+/// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
+/// They will be slow too, and the publish could time out although it is stored.
 const SLOW_PUBLISH: Duration = Duration::from_secs(3);
 
 /// Serves requests for one Raft group while this node leads.
@@ -59,12 +60,13 @@ pub(crate) struct LeaderService {
     pub(crate) lacks_disk_space: Arc<AtomicBool>,
     pub(crate) memory: Arc<MemoryMonitor>,
     pub(crate) slowdown: Arc<Slowdown>,
-    /// The received messages that this node reads as a leader, until they have left for the node of their client.
+    /// The memory budget for received messages that this node reads as a leader, until they have left for their
+    /// client's node.
     pub(crate) replies: BodyMemory,
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
     pub(crate) topic_counts: Arc<TopicCounts>,
-    /// Shared by all groups of the node.
+    /// Logs hints about clients' mistakes. Shared by all groups of the node.
     pub(crate) mistakes: Arc<Mistakes>,
     pub(crate) partition_readings: PartitionReadings,
     pub(crate) send_load: Arc<SendLoad>,
@@ -121,12 +123,14 @@ impl LeaderService {
         if !is_part && request.command.spans_groups() && self.has_directory().await? {
             return Ok(LeaderReply::Done(Err(CommandError::NeedsDirectory)));
         }
+        // Messages from another group.
         if let Command::Deliver(delivery) = &request.command {
             self.refuse_delivery_if_set_back(delivery)?;
             if !is_part && self.lacks_partition_for(delivery) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             }
         }
+        // Access policies apply only to callers whose signature was verified.
         let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
         if policies_apply {
             self.ensure_current().await?;
@@ -151,9 +155,9 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(reply));
             }
         }
-        // Before the load is measured: a queue that is slowed down is not busy.
+        // Checked before the load is measured, so that a queue whose sends are slowed down does not count as busy.
         if !self.has_memory_for(&request).await {
-            // A deposed leader does not know of a purge.
+            // Only a confirmed leader may refuse: a deposed one would not know that a purge has freed the memory.
             self.confirm_leadership().await?;
             return Ok(LeaderReply::Done(Err(CommandError::MemoryFull)));
         }
@@ -174,8 +178,8 @@ impl LeaderService {
         Ok(reply)
     }
 
-    /// Whether a request that the policies do not allow has had no effect. If an earlier attempt was executed while they
-    /// allowed it, the request gets that reply.
+    /// Whether a request that the policies do not allow may be denied. It may not if an earlier attempt was executed
+    /// while they allowed it: then the request gets that stored reply.
     pub(super) async fn may_deny(&self, id: RequestId) -> Result<bool, ProposeError> {
         // A deposed leader does not know of a permission that its successor has added.
         self.confirm_leadership().await?;
@@ -191,7 +195,8 @@ impl LeaderService {
         })
     }
 
-    /// A new leader knows that only after it has applied the entries of its predecessor.
+    /// Whether the cluster has queue groups. A new leader knows that only after it has applied the entries of its
+    /// predecessor.
     async fn has_directory(&self) -> Result<bool, ProposeError> {
         self.confirm_leadership().await?;
         Ok(self.group.read(|state| state.directory().is_in_force()))
@@ -274,7 +279,7 @@ impl LeaderService {
         self.read_with_keys(|states| self.authorizer.check(states, by, command, now))
     }
 
-    /// The reply to a command that is not allowed here.
+    /// The error for a command that the policies do not allow here, or `None` if they do.
     pub(super) fn refusal(&self, by: &Requester, command: &Command) -> Option<CommandError> {
         let refusal = self.allows(by, command).err()?;
         // Another group has the policy that may allow it.
@@ -286,7 +291,7 @@ impl LeaderService {
         })
     }
 
-    /// Reads the state of this group, and that with the access keys.
+    /// Calls `read` with the state of this group, and the state of the cluster's own group, which has the access keys.
     pub(crate) fn read_with_keys<T>(&self, read: impl FnOnce(States<'_>) -> T) -> T {
         self.group.read(|resources| match &self.cluster_group {
             None => read(resources.into()),
@@ -300,12 +305,13 @@ impl LeaderService {
         self.group.propose(ticket.request(command)).await.map(drop)
     }
 
-    /// The same for a command about the group or its channels.
+    /// Proposes a command of this node about the group or its channels to other groups, and ignores its result.
     pub(crate) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
         self.propose_own(Command::Group(Box::new(command))).await
     }
 
-    /// Only a confirmed leader knows all queues and policies of its group.
+    /// Checks a command's permissions and referenced queues without executing it. Only a confirmed leader knows all of
+    /// them.
     async fn check(
         &self,
         by: Option<Box<Requester>>,
@@ -321,7 +327,8 @@ impl LeaderService {
         Ok(LeaderReply::Done(allowed.and_then(|()| checked())))
     }
 
-    /// The reply for the client, once the messages that its command has sent to other groups have arrived.
+    /// Waits briefly until the messages that a command has sent to other groups have arrived, and returns the reply for
+    /// the client.
     pub(super) async fn after_arrival<C>(&self, reply: Reply<C>) -> Reply<C> {
         let Ok(Outcome::Sending(sending)) = reply else {
             return reply;
@@ -351,7 +358,7 @@ impl LeaderService {
             Command::SendMessages { .. } => {
                 self.propose_encrypted(request).await.map(LeaderReply::Done)
             }
-            // Boxed, as below.
+            // Boxed, so that the future of a send stays small.
             Command::Publish { .. } => Box::pin(self.publish(request)).await,
             // Boxed, so that the future of a send is smaller than that of a receive.
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
@@ -404,8 +411,8 @@ impl LeaderService {
         self.group.propose_with(request, receives).await
     }
 
-    /// Contracts are checked here rather than by the state machine, since another release may interpret a schema
-    /// differently.
+    /// Checks a publish against its topic's contract, and proposes it. The state machine does not check contracts,
+    /// since another release may interpret a schema differently.
     async fn publish(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
         if let Command::Publish { topic, messages } = &request.command {
             let contract = |state: &State| {
@@ -419,7 +426,7 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(Err(refusal)));
             }
         }
-        // Filters may refer to the body, which must not be encrypted then.
+        // Encryption must see the current subscriptions: a body to which filters refer must not be encrypted.
         self.ensure_current().await?;
         let began = Instant::now();
         Ok(LeaderReply::Done(
@@ -443,7 +450,8 @@ impl LeaderService {
         Ok(())
     }
 
-    /// An empty receive needs no log entry, but only a confirmed leader may report it.
+    /// Fails unless a majority confirms that this node still leads. Every answer without a log entry, such as an empty
+    /// receive, needs that.
     pub(super) async fn confirm_leadership(&self) -> Result<(), ProposeError> {
         // Boxed, since a waiting receiver does not need it yet.
         if Box::pin(self.group.confirm_leadership()).await {

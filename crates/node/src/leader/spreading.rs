@@ -1,4 +1,6 @@
-//! When a leader spreads a queue, and when the hand-over of a FIFO queue ends.
+//! Decides when a leader [spreads](zonemq_queue::spread) a queue over several groups, and ends the *hand-over* of a
+//! FIFO queue: the time in which its original group (its *home*) may still hold message groups that now belong to other
+//! partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,7 +14,7 @@ use zonemq_raft::ProposeError;
 
 use super::service::LeaderService;
 
-/// A FIFO queue forgets a deduplication id after this time.
+/// How long a FIFO queue remembers a deduplication id.
 const DEDUPLICATION_INTERVAL: Seconds = Seconds(300);
 
 impl LeaderService {
@@ -45,8 +47,8 @@ impl LeaderService {
         }
     }
 
-    /// Ends the hand-overs whose homes have forgotten all messages of other partitions. `empty_since` has the times at
-    /// which this leader found the last of them gone.
+    /// Ends each hand-over whose home has held no message of another partition for the deduplication interval.
+    /// `empty_since` records when this leader first found none.
     pub(crate) async fn end_hand_overs(
         &self,
         empty_since: &mut BTreeMap<(QueueKey, QueueId), Millis>,
@@ -67,7 +69,7 @@ impl LeaderService {
             return Ok(());
         }
         self.ensure_current().await?;
-        // A clone, so that no entry waits for the scan.
+        // Scan a clone of the state, so that applying entries does not wait for the scan.
         let state = self.group.read(State::clone);
         let now = state.queue_time(self.group.time().now());
         for queue in open {

@@ -1,4 +1,4 @@
-//! Validates messages against the contracts of their topics, and records violations.
+//! Validates published messages against the contract of their topic, which is a JSON Schema, and records violations.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use zonemq_queue::topics::contract::Mode;
 use zonemq_sns::{ContractViolation, Contracts};
 use zonemq_world::{AnyWorld, World};
 
-/// Leaves processors to other requests while large messages are checked.
+/// The most validations at one time. The limit leaves processors to other requests while large messages are checked.
 const MAX_CONCURRENT: usize = 4;
-/// Recorded violations of each topic.
+/// The number of recent violations that are kept for each topic.
 const MAX_RECORDED: usize = 10;
 /// Limit of topics with recorded violations. Those of further topics are not counted.
 const MAX_TOPICS: usize = 10_000;
@@ -30,10 +30,10 @@ pub(crate) struct ContractChecker {
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct TopicViolations {
-    /// Violations that were delivered anyway.
+    /// The number of violating messages that were delivered anyway.
     observed: u64,
     refused: u64,
-    /// The latest first.
+    /// The most recent violations, newest first.
     last: VecDeque<Violation>,
 }
 
@@ -64,7 +64,7 @@ impl ContractChecker {
 
     /// Drops the records of deleted topics.
     pub(crate) fn retain_topics(&self, exists: impl Fn(&TopicKey) -> bool) {
-        // Unlocked afterwards, since `exists` may wait for an entry.
+        // Release the lock before calling `exists`, which may wait while an entry is applied.
         let topics: Vec<TopicKey> = self.by_topic.lock().keys().cloned().collect();
         for topic in topics.iter().filter(|it| !exists(it)) {
             self.by_topic.lock().remove(topic);
@@ -78,7 +78,7 @@ impl ContractChecker {
         contract: String,
         messages: &[Publication],
     ) -> Option<String> {
-        // Never closed.
+        // The semaphore is never closed, so this cannot fail.
         let _permit = self.checking.acquire().await;
         let (contracts, messages) = (self.contracts.clone(), messages.to_vec());
         // On another thread, since a large message and a long schema take a while.

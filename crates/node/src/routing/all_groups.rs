@@ -1,4 +1,5 @@
-//! Requests that concern all groups: lists, and changes of the cluster's own group that the others must know.
+//! Requests that concern all Raft groups: listings, and waiting until queue groups know a change in the cluster's own
+//! group.
 
 use futures_util::future::{join_all, try_join_all};
 use zonemq_queue::cluster::requester::Requester;
@@ -9,8 +10,8 @@ use super::router::{Router, Unavailable};
 use crate::leader::service::LeaderService;
 
 impl Router {
-    /// Merges the pages of all groups. If one does not answer, there is no list: a tool would take a shorter one for
-    /// the truth, and create the missing queues again.
+    /// Executes a listing in all groups, and merges their pages. It fails if one group does not answer: a tool would
+    /// take an incomplete list for the truth, and create the missing queues again.
     pub(super) async fn list(
         &self,
         command: &Command,
@@ -28,9 +29,9 @@ impl Router {
         Ok(merged.expect("each group returns a page"))
     }
 
-    /// Waits until the leaders of all queue groups go by what the cluster's own group has committed so far: its access
-    /// keys, and how far its clock was advanced. Those that cannot be reached catch up before their next request, as
-    /// far as their node knows.
+    /// Waits until the leaders of all queue groups use the access keys and the clock offset that the cluster's own
+    /// group has committed so far. If a leader cannot be reached, this fails, and the leader catches up once its node
+    /// learns of the change.
     pub(crate) async fn spread_cluster_changes(&self) -> Result<(), Unavailable> {
         if !self.groups.is_sharded() {
             return Ok(());
@@ -58,7 +59,7 @@ impl Router {
         applied.await.map_err(|_| is_behind())
     }
 
-    /// The same for the cluster's own group.
+    /// Waits until this node's replica of the cluster's own group has applied all that was committed before.
     pub(crate) async fn until_cluster_is_current(&self) -> Result<(), Unavailable> {
         self.until_current(self.groups.of_cluster()).await
     }

@@ -1,16 +1,19 @@
-//! Which queue groups are on nodes that store much more than others, or have much less space left. Pure.
+//! Finds the *crowded* queue groups, which sends to a spread queue avoid. Pure.
+//!
+//! A group is crowded if its fullest node has less than half of the spare disk space of the best group, or stores too
+//! many more messages than in the emptiest group: over 1,300 if that has 1,000.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 use zonemq_admin::responses::DiskSpace;
 
-/// A node may hold a tenth more messages than others, and so many more.
+/// A node may store a tenth more messages than the others, plus this number, without being crowded.
 const TOLERATED_MESSAGES: u64 = 200;
-/// With so much free space, a disk counts as empty.
+/// Disks with at least this much free space beyond their reserve count as equally empty.
 const AMPLE_BYTES: u64 = 8 << 30;
 
-/// The crowded groups, and when they were found.
+/// A cache of the numbers of the crowded groups, and the time at which they were computed.
 #[derive(Debug, Default)]
 pub(super) struct Balance(pub(super) BTreeSet<u32>, pub(super) Option<Instant>);
 
@@ -20,7 +23,8 @@ pub(super) struct Group {
     pub(super) messages: u64,
 }
 
-/// A group is as full as its fullest node. So none is crowded if all have the same nodes, and never all are.
+/// The numbers of the crowded groups. A group is as full as its fullest node, so none is crowded if all have the same
+/// nodes. At least one group is never crowded.
 pub(super) fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTreeSet<u32> {
     let mut stored: BTreeMap<u64, u64> = BTreeMap::new();
     for group in groups {

@@ -1,7 +1,10 @@
 //! While this node leads a group, delivers the items of its [channels](zonemq_queue::channels) to the other groups.
 //!
-//! The channels are served side by side, so a group without a majority holds up no other. The state machines recognise
-//! what comes twice, so a delivery may end at any step, and a former leader does no harm.
+//! A channel is a transactional outbox: a replicated list of numbered items, such as published messages and dead
+//! letters, for one other group. The leader proposes the first items in that group, and then commits the
+//! acknowledgement in its own, which removes them. The state machines ignore repetitions, so a delivery may fail at any
+//! step, and a former leader does no harm. Channels are served concurrently, so a group without a majority holds up no
+//! other.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -23,19 +26,21 @@ use crate::leader::service::LeaderService;
 
 /// The pause after a failed delivery.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// Items that were all taken are acknowledged this much later, together with those that follow. No client waits for that.
+/// If the other group has accepted all items, the acknowledgement is delayed by this time, so that it also covers the
+/// next deliveries. No client waits for it.
 const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
-/// How long a channel waits for a node with a readable copy of a published message, before it goes on without it.
+/// How long a channel waits for a node with a readable copy of a published message, before it skips that message.
 const UNREADABLE_TIMEOUT: Duration = Duration::from_mins(1);
-/// The same for other messages, which then return to their queue. The return of a dead letter keeps all others there
-/// until the next search, so a short read error must not cause it.
+/// How long a channel waits for a readable copy of any other message, which then returns to its source queue. A
+/// returned dead letter keeps all others in that queue until the next search, so a short read error must not cause a
+/// return.
 const UNREADABLE_LETTER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two searches for dead-letter queues that have refused a letter.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
-/// Deliveries may always have this size.
+/// The size limit of a delivery never shrinks below this.
 const MIN_DELIVERY_BYTES: usize = 32 << 10;
 
-/// Why the first items of a channel are still there.
+/// Why a delivery has failed, and its items stay in the channel.
 #[derive(Debug, thiserror::Error)]
 enum Stalled {
     #[error(transparent)]
@@ -52,7 +57,7 @@ enum Stalled {
 pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
     let (router, from) = (&router, &*from);
     let directory = router.groups.until_directory().await;
-    // Also to itself, for what a home passes on to the partition here.
+    // A group also has a channel to itself, for messages that it passes on to its own partition of a spread queue.
     let channels = directory
         .all_groups()
         .map(|to| Channel { router, from, to });
@@ -64,7 +69,7 @@ pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
     from.while_leading(router.me, lead).await;
 }
 
-/// Lets dead letters leave again once their queue exists again.
+/// Periodically checks whether missing dead-letter queues exist again, and if so, lets dead letters move to them again.
 async fn find_missing_queues(router: &Router, service: &LeaderService) {
     loop {
         sleep(SEARCH_PAUSE).await;
@@ -90,15 +95,15 @@ struct Channel<'n> {
     to: GroupId,
 }
 
-/// The latest answer without refusals, which is not in the log yet.
+/// The other group's latest answer without refusals, and when it must be committed here as an acknowledgement.
 struct Taken {
     answer: Acknowledgement,
     due: Instant,
 }
 
 impl Channel<'_> {
-    /// One delivery is under way at a time. Deliveries grow with the load, and shrink when they are slow: no request
-    /// can overtake a part of one.
+    /// Delivers the items of the channel, one delivery at a time. The size limit doubles after a quick delivery and
+    /// halves after a slow one, because no client's request can overtake a delivery.
     async fn run(&self) {
         let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
         let mut last_progress = Instant::now();
@@ -160,7 +165,8 @@ impl Channel<'_> {
         }
     }
 
-    /// All nodes learn that this group's channels lag, before a reply stops waiting for them.
+    /// Runs beside a delivery. Tells all nodes that this group's channels lag, and then marks the channel as stalled,
+    /// which releases the replies that wait for it.
     async fn tell_of_delay(&self, last_progress: Instant) -> Infallible {
         self.router.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT / 2).await;
@@ -170,7 +176,8 @@ impl Channel<'_> {
         std::future::pending().await
     }
 
-    /// Returns the answer if its acknowledgement can wait.
+    /// Reads the bodies, and makes one delivery. Returns the answer if its acknowledgement can wait, and otherwise
+    /// commits that.
     async fn deliver(
         &self,
         delivery: Delivery<ContentLocation>,
@@ -206,7 +213,7 @@ impl Channel<'_> {
             self.from.arrivals.note_arrived(self.to, answer.end);
             return Ok(Some(*answer));
         }
-        // Only the acknowledgement returns or sends on what was refused, and frees the name of a deleted queue.
+        // Acknowledge at once: only that returns or forwards refused messages, and frees the name of a deleted queue.
         self.acknowledge(*answer).await?;
         Ok(None)
     }

@@ -1,4 +1,5 @@
-//! Delivers the items of channels, and keeps later requests from overtaking them.
+//! Delivers the items of [channels](zonemq_queue::channels) between groups, and keeps later requests from overtaking
+//! them.
 //!
 //! A publish is answered after a second even if its messages have not arrived. A purge, or a FIFO send to the same message
 //! group, therefore waits for them.
@@ -16,8 +17,8 @@ use super::routed_request::RoutedRequest;
 use super::router::{Router, Unavailable};
 
 impl Router {
-    /// Hands a delivery to its group. If that lacks the partition of a queue, the delivery waits for it, unless the queue
-    /// is gone.
+    /// Executes a delivery in the receiving group. If that group still lacks its partition of a spread queue, the reply
+    /// is `QueueDoesNotExist`, and the caller tries again later. If the queue was deleted, the delivery goes ahead.
     pub(crate) async fn deliver(&self, delivery: Delivery) -> Result<Reply, Unavailable> {
         let route = self.groups.route(delivery.to);
         let command = Command::Deliver(Box::new(delivery));
@@ -29,8 +30,9 @@ impl Router {
         let sender = self.groups.route(delivery.from).local_service();
         for queue in delivery.destinations().collect::<BTreeSet<_>>() {
             let home = self.groups.route_to_queue(queue);
-            // A home that takes itself for set back answers no question about the queue. If it has in fact deleted
-            // the queue, all groups have acknowledged that, the sending one too.
+            // The queue's home group answers no question while it believes that a recovery has set it back. If it has
+            // in fact deleted the queue, the sending group has acknowledged that, and no longer knows the queue as
+            // spread.
             if home.id == route.id && sender.iter().any(|it| it.spread_of(queue).is_none()) {
                 continue;
             }
@@ -51,7 +53,8 @@ impl Router {
         Ok(matches!(known, Err(CommandError::IsSpread(_))))
     }
 
-    /// Whether a command must [wait for channels](Self::await_channels). The purge of a spread queue does that itself.
+    /// Whether a command could overtake earlier messages, and must [wait for channels](Self::await_channels). The purge
+    /// of a spread queue does that itself.
     pub(super) fn may_overtake(&self, command: &Command) -> bool {
         match command {
             Command::SendMessages { queue, .. } => {
@@ -62,7 +65,8 @@ impl Router {
         }
     }
 
-    /// Waits for the earlier messages in the groups that this node reaches. Others do not hold up a queue.
+    /// Waits until the earlier messages for the command's queue have left the channels of all groups. Groups that this
+    /// node cannot reach are skipped, so that they do not block the queue.
     pub(super) async fn await_channels(&self, command: &Command) -> Result<(), Unavailable> {
         let (queue, routes, groups) = match command {
             Command::SendMessages { queue, messages } => {
@@ -88,8 +92,8 @@ impl Router {
         .map(drop)
     }
 
-    /// Waits until the messages for a queue, or for some of its message groups, have left one group. Unless that group
-    /// `is_needed`, the wait ends when this node does not reach it.
+    /// Waits until the messages for a queue, or for some of its message `groups`, have left the channels of the Raft
+    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it.
     pub(super) async fn await_channels_of(
         &self,
         route: &Route,

@@ -1,5 +1,8 @@
-//! Sends to a spread FIFO queue: each message goes to the owner of its message group, during the hand-over by way of the
-//! home (`queue/src/spread/hand_over.rs`).
+//! Sends to a [spread](zonemq_queue::spread) FIFO queue.
+//!
+//! Each message goes to the *owner* of its message group: the partition that is chosen by the group's id. Just after a
+//! queue was spread, its original Raft group (the *home*) may still hold earlier messages of that message group. During
+//! this *hand-over*, each message is offered to the home first (`queue/src/spread/hand_over.rs`).
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -18,8 +21,9 @@ use super::unfinished_batches::REPEAT_PAUSE;
 type Sent = Result<SentMessage, CommandError>;
 
 impl Partitions<'_> {
-    /// A batch fails as a whole if a partition is unavailable, since SDKs do not repeat single entries. What other
-    /// partitions have accepted is deduplicated for five minutes only, so they get nothing while that is known.
+    /// Splits a batch by owner, and sends the parts. The batch fails as a whole if a partition is unavailable, since
+    /// SDKs do not retry single entries. No part is sent while a needed partition is known to be down, because the
+    /// accepted parts would be deduplicated for only five minutes.
     pub(super) async fn send_to_owners(
         self,
         command: &Command,
@@ -37,7 +41,8 @@ impl Partitions<'_> {
         let asked: Vec<&Route> = if self.spread.deduplicates_across_partitions {
             self.all().collect()
         } else if (1..messages.len()).contains(&without_id.count()) {
-            // If the queue needs these ids, no part of the batch may be accepted.
+            // Only some messages have deduplication ids. If the queue requires them, no part of the batch may be
+            // accepted.
             vec![groups.route(owner_of(0))]
         } else {
             Vec::new()
@@ -74,8 +79,9 @@ impl Partitions<'_> {
         Ok(Ok(Outcome::Sent(each)))
     }
 
-    /// Under overload, one partition may take its part of a batch while another refuses. The client would send all parts
-    /// again. So the refused ones are repeated here, and this node refuses new batches for the queue meanwhile.
+    /// Sends each part of a batch to its owner. Under overload, one partition may accept its part while another
+    /// refuses, and the client would send all parts again. So refused parts are retried here, and new batches with
+    /// several parts are refused meanwhile.
     async fn send_parts(
         self,
         parts: &[(&Route, Vec<NewMessage>)],
@@ -148,7 +154,7 @@ fn open(each: &[Sent]) -> Vec<usize> {
     (0..each.len()).filter(|at| is_open(&each[*at])).collect()
 }
 
-/// Takes the results of the messages at these positions from a reply, unless they have one.
+/// Copies the results of `reply` to these `positions` of `each`, except where a message already has a result.
 fn fill(each: &mut [Sent], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
     if let Outcome::Sent(results) = reply? {
         for (at, result) in positions.iter().zip(results) {

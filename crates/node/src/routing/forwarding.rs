@@ -23,15 +23,15 @@ use crate::message_kinds::Forwarded;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum ForwardReply {
     Served(LeaderReply),
-    /// There is no reply. The router retries, with the same id for a command.
+    /// The request was not served. The router retries, with the same id for a command.
     TryAgain {
-        /// For the log.
+        /// Why the request was not served, for the log.
         reason: String,
     },
 }
 
-/// Makes one attempt to have a request served by the `leader` of a group, as far as this node knows it, or by way of so
-/// many other nodes. After an error, the router retries.
+/// Makes one attempt to have a request served by the `leader` of a group, directly or through at most `relays` other
+/// nodes. After an error, the router retries.
 pub(super) async fn to_leader(
     (groups, peers): (&Groups, &Peers),
     route: &Route,
@@ -42,6 +42,7 @@ pub(super) async fn to_leader(
     Lease::until_valid()
         .await
         .map_err(|error| error.to_string())?;
+    // Use a detour if there is one, and the request may pass another node.
     let relay = groups.relay_to(route).zip(relays.checked_sub(1));
     let (node, to, encoded) = match (relay, leader) {
         (Some((via, relays)), _) => {
@@ -70,7 +71,8 @@ pub(super) async fn to_leader(
     }
 }
 
-/// Passes on a request of a node that does not reach the leader. That node retries if the way changes.
+/// Passes on a request for a node that cannot reach the leader. Fails if the path to the leader changes, and that node
+/// retries.
 async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderReply, String> {
     let (group, relays, mut request): (u32, u8, LeaderRequest) =
         codec::decode(encoded).map_err(|error| error.to_string())?;
@@ -138,7 +140,7 @@ pub(crate) async fn serve(
                 }
             };
             let mut answer = tokio::select! {
-                // First, because the cancellation may have arrived together with the request.
+                // The cancellation is polled first, because it may have arrived together with the request.
                 biased;
                 () = gone, if !is_injected(Bug::GoneReceiverWaitsOn) => return,
                 answer = Lease::scope(lease, answer) => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
@@ -147,7 +149,7 @@ pub(crate) async fn serve(
                 && error.is_throttling()
                 && !groups.of_cluster().memory.has_report_of(from)
             {
-                // Earlier releases know only these, and answer 503.
+                // Earlier releases cannot decode the errors for throttling. They know these two, and answer 503.
                 *error = match error {
                     CommandError::MemoryFull => CommandError::StorageFull,
                     _ => CommandError::RequestAbandoned,

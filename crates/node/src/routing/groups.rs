@@ -1,4 +1,6 @@
-//! The Raft groups of the cluster: which of them holds what, and which have a replica on this node.
+//! The Raft groups of the cluster: which of them holds each queue and topic, and which have a replica on this node.
+//!
+//! Group 0 is the *cluster's own group*, and the others are *queue groups*. The [`Directory`] maps names to groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicUsize;
@@ -25,30 +27,31 @@ use crate::statistics::queue_samples::ReplicaPeriods;
 #[derive(Debug)]
 pub(crate) struct Groups {
     cluster: Arc<LeaderService>,
-    /// By number, for as many groups as a cluster can have.
+    /// The route to each group that a cluster can have, indexed by group number.
     routes: Vec<Route>,
-    /// The highest number of a group that has had a replica here.
+    /// The highest number of a group that has had a replica on this node.
     last_held: AtomicUsize,
-    /// A copy from the cluster's own group, once it is in force.
+    /// A cached copy of the directory, set once the cluster's own group has put it in force.
     directory: OnceLock<Directory>,
     no_directory: Directory,
     /// The members with the placement of the queue groups. Empty in a cluster that has none.
     pub(crate) placed: watch::Sender<Arc<Members>>,
     /// Notifies when a replica of a queue group on this node comes or goes, or has a new leader or new members.
     pub(crate) news: watch::Sender<()>,
-    /// The receivers of spread queues.
+    /// The long polls of spread queues that wait on this node.
     pub(super) polls: Lines,
     pub(super) balance: Mutex<Balance>,
     pub(super) unfinished_batches: UnfinishedBatches,
-    /// What other nodes reach.
+    /// The groups that other nodes can reach, from which detours are chosen.
     pub(super) ways: Mutex<Ways>,
-    /// Until when the channels of each group count as lagging.
+    /// For each group, the time until which its channels to other groups count as lagging.
     pub(super) lagging: watch::Sender<BTreeMap<u32, Instant>>,
     pub(super) started: Instant,
 }
 
 impl Groups {
-    /// Also returns where the leaders of the queue groups are published, beginning with group 1.
+    /// Creates the routes. Also returns a sender for each queue group, from group 1 on, by which its leader is
+    /// published.
     pub(crate) fn new(cluster: Arc<LeaderService>) -> (Groups, Vec<watch::Sender<Leadership>>) {
         let session = &cluster.session;
         let own = Route::new(
@@ -95,12 +98,12 @@ impl Groups {
         self.cluster().read(|state| state.members().clone())
     }
 
-    /// The service of that group.
+    /// The service of this node's replica of the cluster's own group.
     pub(crate) fn of_cluster(&self) -> &Arc<LeaderService> {
         &self.cluster
     }
 
-    /// The directory, as far as this node knows.
+    /// The directory that maps queues and topics to groups, as far as this node knows it.
     pub(crate) fn directory(&self) -> &Directory {
         let in_force = |state: &State| {
             Some(state.directory())
@@ -127,17 +130,17 @@ impl Groups {
         self.directory().is_in_force()
     }
 
-    /// The way to a group of the directory.
+    /// The route to a group of the directory.
     pub(crate) fn route(&self, group: ids::GroupId) -> &Route {
         &self.routes[group.0 as usize]
     }
 
-    /// The way to a group that a peer has named.
+    /// The route to a group whose number comes from a peer, and may be out of range.
     pub(crate) fn get(&self, id: GroupId) -> Option<&Route> {
         self.routes.get(id.0 as usize)
     }
 
-    /// The ways to all groups that a cluster can have.
+    /// The routes to all groups that a cluster can have.
     pub(crate) fn all_routes(&self) -> &[Route] {
         &self.routes
     }
@@ -158,7 +161,8 @@ impl Groups {
         route.current_report().is_some() && route.leader().is_some()
     }
 
-    /// Whether the queue groups are on enough nodes for two separate sets of voters. On fewer, a spread queue gains little.
+    /// Whether the queue groups are on enough nodes for two disjoint sets of voters. On fewer nodes, spreading a queue
+    /// gains little.
     pub(crate) fn is_large(&self) -> bool {
         let placed = self.placed.borrow();
         let nodes: BTreeSet<&u64> = placed.placement().iter().flatten().collect();
@@ -172,7 +176,7 @@ impl Groups {
         counts.max().unwrap_or(0)
     }
 
-    /// What the replicas on this node have recorded of a queue, in periods of this many seconds.
+    /// The history of a queue's metrics from each replica on this node, in periods of `seconds`.
     pub(crate) fn periods_of(&self, queue: &QueueKey, seconds: u64) -> Vec<ReplicaPeriods> {
         let replicas = self
             .routes_to_partitions(queue)
@@ -186,7 +190,8 @@ impl Groups {
         periods.collect()
     }
 
-    /// The ways to the partitions of a queue, its home first. There is no other unless this node knows that it is spread.
+    /// The routes to the partitions of a queue, beginning with its home: the group that its name maps to. Unless this
+    /// node knows that the queue is spread, that is the only route.
     pub(crate) fn routes_to_partitions(&self, queue: &QueueKey) -> Vec<&Route> {
         let is_spread = self.replicas().any(|it| it.spread_of(queue).is_some());
         let groups = self
@@ -198,22 +203,22 @@ impl Groups {
             .collect()
     }
 
-    /// The ways to the groups that hold queues and topics.
+    /// The routes to the groups that hold queues and topics.
     pub(crate) fn routes_to_queues(&self) -> impl Iterator<Item = &Route> {
         self.directory().groups().map(|group| self.route(group))
     }
 
-    /// The ways to the queue groups that are placed.
+    /// The routes to the queue groups that have been assigned to nodes.
     pub(crate) fn queue_groups(&self) -> &[Route] {
         &self.routes[1..=self.placed.borrow().placement().len()]
     }
 
-    /// The way to the group that holds a queue, or would hold it.
+    /// The route to the group that holds a queue, or would hold it.
     pub(crate) fn route_to_queue(&self, queue: &QueueKey) -> &Route {
         self.route(self.directory().group_of_queue(queue))
     }
 
-    /// The same for a topic with its subscriptions.
+    /// The route to the group that holds a topic and its subscriptions, or would hold them.
     pub(crate) fn route_to_topic(&self, topic: &TopicKey) -> &Route {
         self.route(self.directory().group_of_topic(topic))
     }
@@ -225,7 +230,7 @@ impl Groups {
             .collect()
     }
 
-    /// All replicas on this node, that of the cluster's own group first.
+    /// All replicas on this node, beginning with the replica of the cluster's own group.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = Arc<LeaderService>> {
         let held = &self.routes[..=self.last_held.load(Relaxed)];
         held.iter().filter_map(Route::local_service)
@@ -234,7 +239,7 @@ impl Groups {
     /// The receivers that wait on this node: at its leaders, and for spread queues.
     pub(crate) fn waiting_receivers(&self) -> usize {
         let at_leader = |replica: Arc<LeaderService>| {
-            // For a spread queue, nodes wait in place of their receivers.
+            // The waiters of a spread queue at a leader are nodes, and not receivers. `polls` counts its receivers.
             let nodes: usize = if replica.group.read(State::spread_count) == 0 {
                 0
             } else {
@@ -255,7 +260,8 @@ impl Groups {
         self.news.send_replace(());
     }
 
-    /// Whether a queue group may still count on a node. Only its leader can say that it does not.
+    /// Whether a queue group may still need `node`. That is assumed until the group's leader reports a committed
+    /// membership without it.
     pub(crate) fn may_need(&self, node: u64, members: &Members) -> bool {
         let is_without = |(voters, route): (&Vec<u64>, &Route)| {
             let settled_at = route.current_report().and_then(|it| it.settled_at);

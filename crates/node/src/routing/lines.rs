@@ -1,5 +1,9 @@
-//! The receivers of spread queues that wait on this node. While a queue has some, each of its partitions either may have
-//! a message, or is being waited for.
+//! The long polls of [spread queues](zonemq_queue::spread) that wait on this node.
+//!
+//! All receivers of one queue form a *line*, and share one waiting task for each partition. So 1,000 receivers of a
+//! queue with 8 partitions cause 8 requests to leaders. While a line exists, each partition is either in the list of
+//! those that may have a message, or its task is waiting for one. A receiver that finds a partition empty hands it back
+//! to the task.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -10,11 +14,11 @@ use tokio::task::JoinSet;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::ids::{GroupId, QueueKey};
 
-/// The lines by queue. Clones share them.
+/// The line of receivers of each queue. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lines(Arc<Mutex<BTreeMap<QueueKey, Weak<Line>>>>);
 
-/// The receivers of one queue. Each holds a reference, so the waits end when the last one leaves.
+/// The receivers of one queue. Each holds a reference, so the waiting tasks end when the last one leaves.
 #[derive(Debug)]
 struct Line {
     queue: QueueKey,
@@ -29,7 +33,7 @@ struct Signals {
     ready: Mutex<VecDeque<GroupId>>,
     /// Wakes the receiver that has waited longest.
     receivers: Notify,
-    /// For each partition: it has left `ready`.
+    /// For each partition, wakes its task when a receiver has found it empty and removed it from `ready`.
     found_empty: BTreeMap<GroupId, Notify>,
 }
 
@@ -48,6 +52,7 @@ impl Lines {
         if let Some(line) = lines.get(queue).and_then(Weak::upgrade) {
             return Place(line);
         }
+        // This is the first receiver of the queue: start one waiting task for each partition.
         let signals = Arc::new(Signals {
             ready: Mutex::default(),
             receivers: Notify::new(),
@@ -110,7 +115,7 @@ impl Place {
         }
     }
 
-    /// The partition is waited for again.
+    /// Records that a partition had no message, so that its task waits for one again.
     pub(super) fn note_empty(&self, group: GroupId) {
         let signals = &self.0.signals;
         let mut ready = signals.ready.lock();

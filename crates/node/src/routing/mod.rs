@@ -1,4 +1,7 @@
 //! Routes requests to the leader of their group, on this node or on another one.
+//!
+//! `router` is the entry point. `groups` and `route` know where each group is, `retries` repeats a request, and
+//! `forwarding` carries it to another node. The other modules handle requests that involve several groups.
 
 mod all_groups;
 mod balance;

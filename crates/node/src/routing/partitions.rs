@@ -1,4 +1,7 @@
-//! The way to the partitions of a [spread queue](zonemq_queue::spread).
+//! Executes commands in the partitions of a [spread queue](zonemq_queue::spread).
+//!
+//! A spread queue has one *partition* in each of several Raft groups. Its *home* is the group that its name maps to,
+//! which decides whether the queue exists.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,10 +19,11 @@ use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
 use crate::leader::protocol::LeaderReply;
 
-/// The golden ratio of 2^32. Every nth choice then visits all partitions as well, as a consumer of n queues needs it.
+/// 2^32 divided by the golden ratio, as in Fibonacci hashing. Unlike with round robin, every nth choice also visits all
+/// partitions, which a consumer that polls n queues in turn needs.
 const TURN_STEP: u32 = 0x9e37_79b9;
 
-/// A spread queue as this node knows it, and the caller of a request to it.
+/// A spread queue as this node knows it, and the caller (`by`) of a request to it.
 #[derive(Clone, Copy)]
 pub(super) struct Partitions<'r> {
     pub(super) router: &'r Router,
@@ -40,13 +44,15 @@ impl<'r> Partitions<'r> {
         all.map(|group| groups.route(group))
     }
 
-    /// The partitions that have a leader, or all if none has. They take turns at being the first.
+    /// The partitions whose leader this node reaches, or all if it reaches none. Each call rotates the list to another
+    /// start.
     pub(super) fn in_turn(self) -> Vec<&'r Route> {
         let serving = self.all().filter(|it| self.router.groups.reaches(it));
         let mut routes: Vec<&Route> = serving.collect();
         if routes.is_empty() {
             routes.extend(self.all());
         }
+        // Scale the upper 16 bits of the counter to a position in the list.
         let fraction = self.router.turn.fetch_add(TURN_STEP, Relaxed) >> 16;
         let first = (fraction as usize * routes.len()) >> 16;
         routes.rotate_left(first);
@@ -85,8 +91,8 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// The same for a request that another partition could serve. It fails as soon as the group is known to have lost
-    /// its majority, so that the client's next attempt goes elsewhere.
+    /// Like [`attempt`](Self::attempt), for a request that another partition could serve. It fails as soon as the group
+    /// is known to have lost its majority, so that the client's next attempt goes elsewhere.
     pub(super) async fn attempt_while_served(
         self,
         route: &Route,
@@ -95,8 +101,8 @@ impl<'r> Partitions<'r> {
         let groups = &self.router.groups;
         let is_avoidable = || !groups.reaches(route) && self.all().any(|it| groups.reaches(it));
         let lost = async {
-            // An election takes a moment, and has failed when the last report has expired. The cluster's own group does
-            // not report.
+            // Give an election a moment. It has failed once the group's last report has expired. The cluster's own
+            // group sends no reports, so it gets that whole time up front.
             sleep(if route.id.0 == 0 {
                 REPORT_TTL
             } else {
@@ -118,8 +124,8 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// Waits until this node reaches all of these partitions, and fails if one of them has no disk space. So a request
-    /// that needs several changes none while one is known to be down.
+    /// Waits until this node reaches all of these partitions, and fails if one of them has no disk space. So a batch
+    /// that needs several partitions changes none of them while one is known to be down.
     pub(super) async fn until_all_take_sends(
         self,
         routes: &[&Route],
@@ -158,7 +164,8 @@ impl<'r> Partitions<'r> {
         done(self.attempt(route, command).await?)
     }
 
-    /// Executes a command in each of these partitions, and merges the outcomes into the first. The first error counts.
+    /// Executes a command in each of these partitions, and merges the outcomes. Any error replaces them. `None` without
+    /// `routes`.
     pub(super) async fn execute_in(
         self,
         routes: impl Iterator<Item = &'r Route>,
@@ -173,7 +180,7 @@ impl<'r> Partitions<'r> {
     }
 }
 
-/// The reply to a command that does not wait for messages.
+/// Unwraps the reply to a command that does not wait for messages.
 pub(super) fn done(reply: LeaderReply) -> Result<Reply, Unavailable> {
     match reply {
         LeaderReply::Done(reply) => Ok(reply),
@@ -181,7 +188,7 @@ pub(super) fn done(reply: LeaderReply) -> Result<Reply, Unavailable> {
     }
 }
 
-/// These positions in a batch, by the group to which each belongs.
+/// Groups the `positions` of a batch by the Raft group to which each belongs.
 pub(super) fn split(
     positions: impl Iterator<Item = usize>,
     group_of: impl Fn(usize) -> GroupId,

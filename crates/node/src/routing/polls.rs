@@ -1,6 +1,6 @@
-//! Receives from a spread queue. A receiver first tries one partition, which checks its permission. A short poll then
-//! asks all others. A long poll waits on this node, which keeps one `Wait` request per partition for all its receivers
-//! (`lines.rs`).
+//! Receives from a [spread queue](zonemq_queue::spread), whose messages are divided among partitions in several groups.
+//! A receiver first tries one partition, which checks its permission. A short poll then asks all others. A long poll
+//! waits on this node, which keeps one `Wait` request per partition for all its receivers (`lines.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,11 @@ use super::router::{RETRY_PAUSE, Router, Unavailable};
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
-/// A `Wait` is renewed after this time.
+/// How long a `Wait` request stays at a partition's leader before it is renewed.
 const WAIT_TIME: Seconds = Seconds(20);
-/// A `Wait` that fails is repeated this long after it began, at the earliest.
+/// The least time from the start of one `Wait` request to the start of the next.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// A short poll does without the partitions that take longer to answer.
+/// A short poll ignores partitions that take longer than this to answer.
 const SLOWEST_PARTITION: Duration = Duration::from_secs(2);
 
 /// Resolves when a partition may have a message.
@@ -43,7 +43,7 @@ async fn until_ready(router: Router, queue: QueueKey, group: GroupId) {
 }
 
 impl Router {
-    /// Waits at most this long until a partition may have a message. It writes no log entry.
+    /// Whether a partition may have a message, after waiting up to `wait_time` for one. This writes no log entry.
     async fn may_have_message(&self, route: &Route, queue: &QueueKey, wait_time: Seconds) -> bool {
         let routed = RoutedRequest::Wait {
             queue,
@@ -55,7 +55,7 @@ impl Router {
 }
 
 impl<'r> Partitions<'r> {
-    /// The request has arrived at `since`.
+    /// Executes a receive that arrived at `since`.
     pub(super) async fn receive(
         self,
         command: &Command,
@@ -80,7 +80,8 @@ impl<'r> Partitions<'r> {
             LeaderReply::NothingWithin(wait_time) => {
                 let deadline = since + Duration::from_secs(wait_time.0.into());
                 if Resumable::is_resumed() && deadline <= Instant::now() {
-                    // Its earlier attempt may have asked no partition at all.
+                    // The wait time is over, but the earlier attempt of this resumed receive may have asked no
+                    // partition at all.
                     return self.short_poll(command, &routes[1..]).await;
                 }
                 self.long_poll(command, deadline).await
@@ -97,7 +98,8 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// The messages that a resumed receive has taken already. Fails if only a lost partition could tell.
+    /// The reply with the messages that an earlier attempt of a [resumed](super::resumable) receive has taken, if any.
+    /// Fails if none is found and an unreachable partition may have them.
     async fn reply_of_earlier_attempt(
         self,
         command: &Command,
@@ -112,7 +114,7 @@ impl<'r> Partitions<'r> {
                 }
                 sleep(RETRY_PAUSE).await;
             }
-            // The caller needs no permission to delete.
+            // The fence is an empty delete, for which the caller needs no permission.
             let own = Partitions { by: None, ..self };
             done(own.attempt_while_served(route, &fence).await?)
         };
@@ -126,8 +128,8 @@ impl<'r> Partitions<'r> {
             .map(Some)
     }
 
-    /// A receive with an attempt id must go to the partition that has answered it before, if any has. Only one that has
-    /// lost its majority need not tell.
+    /// Moves the partition that has already answered this receive's attempt id, if any, to the front of `routes`. Waits
+    /// for the answer of each partition, unless it is unreachable.
     async fn put_earlier_attempt_first(
         self,
         command: &Command,
@@ -185,13 +187,15 @@ impl<'r> Partitions<'r> {
                 group = place.next_ready() => group,
             };
             if Lease::current().is_some_and(|it| !it.is_valid()) {
-                // This receiver may be gone, and waits for its lease first.
+                // This receiver's client may be gone, so it will wait for its lease to be renewed. Let another one
+                // try.
                 place.wake_another();
             }
             // Boxed, since most of the time is spent waiting.
             let tried = Box::pin(self.try_partition(router.groups.route(group), command)).await;
             if let Ok(Some(reply)) = tried {
-                // With the receiver that takes its place, two wake up. So a backlog soon keeps all of them busy.
+                // Dropping `place` wakes a second receiver. The number doubles, so a backlog soon keeps all of them
+                // busy.
                 place.wake_another();
                 return Ok(reply);
             }
@@ -207,7 +211,7 @@ impl<'r> Partitions<'r> {
         done(LeaderReply::nothing())
     }
 
-    /// `None` if the partition has no message.
+    /// Receives from one partition. Returns `None` if it has no message, or is at its limit of messages in flight.
     async fn try_partition(
         self,
         route: &Route,

@@ -1,4 +1,7 @@
-//! Which partition of a spread queue a standard send prefers.
+//! Chooses the partition of a [spread queue](zonemq_queue::spread) for a standard send.
+//!
+//! An idle node prefers the partition whose leader is nearest. Under load, this becomes least-outstanding-requests
+//! balancing: a local partition with 3 open requests beats a far one with 0, but with 4 it loses.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,12 +15,12 @@ use super::balance::{Balance, Group, crowded};
 use super::route::Route;
 use super::router::Router;
 
-/// A partition with so many open requests from this node is busy.
+/// A partition counts as busy once it has this many open requests from this node.
 const BUSY_REQUESTS: usize = 4;
-/// The crowded groups are found at most this often.
+/// How long the set of [crowded](super::balance) groups is cached.
 const UPDATE_PAUSE: Duration = Duration::from_millis(10);
 
-/// Where the leader of a partition is.
+/// Where the leader of a partition is, relative to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Distance {
     ThisNode,
@@ -25,7 +28,7 @@ pub(super) enum Distance {
     Far,
 }
 
-/// The partition with the least one gets the send.
+/// The rank of a partition: its distance, and then its number of open requests. The lowest rank gets the send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Preference(Distance, usize);
 
@@ -35,7 +38,8 @@ impl Preference {
         Preference(Distance::Far, open_requests + BUSY_REQUESTS)
     }
 
-    /// A busy partition counts as far, so under load all get the same number of open requests.
+    /// The rank of a partition that is not crowded. A busy one counts as far, so under load all get the same number of
+    /// open requests.
     pub(super) fn of(open_requests: usize, distance: impl FnOnce() -> Distance) -> Preference {
         let is_busy = open_requests >= BUSY_REQUESTS;
         Preference(
@@ -46,11 +50,12 @@ impl Preference {
 }
 
 impl Router {
-    /// The crowded groups, for a send to this queue.
+    /// The numbers of the crowded groups, for a send to this queue.
     pub(super) fn crowded_groups(&self, queue: &QueueKey) -> BTreeSet<u32> {
         let estimate = |route: &Route| {
             let report = route.current_report()?;
-            // A report is up to a second old. A replica here tells whether consumers have kept up since.
+            // A report is up to a second old, so add this node's sends since then, unless a local replica shows that
+            // they were consumed.
             let waiting = route.local_service().map_or(u64::MAX, |it| {
                 it.group.read(|state| state.visible_messages(queue))
             });

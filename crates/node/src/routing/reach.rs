@@ -1,4 +1,5 @@
-//! Which groups this node reaches, directly or by [a detour](super::ways), and which of them have channels that lag.
+//! Tracks which groups this node reaches, directly or by [a detour](super::ways), and which groups are late in
+//! delivering messages to other groups through their [channels](zonemq_queue::channels).
 
 use std::time::Duration;
 
@@ -11,9 +12,9 @@ use super::route::Route;
 use super::ways::{Way, Ways};
 use crate::leader::service::LeaderService;
 
-/// A channel lags if its oldest item is older. One that keeps up holds an item for a tenth of a second.
+/// A channel lags if its oldest item is older than this. A channel that keeps up holds an item for about 100 ms.
 const LAG_MILLIS: u64 = 400;
-/// A group counts as lagging for so long after it has said so, which bridges the time until its next report.
+/// How long a group counts as lagging after it has reported so. This bridges the time until its next report.
 const LAG_TTL: Duration = Duration::from_secs(2);
 /// How often a request checks whether this node still reaches its group.
 pub(super) const REACH_CHECK_PAUSE: Duration = Duration::from_millis(250);
@@ -26,12 +27,13 @@ impl LeaderService {
 }
 
 impl Groups {
-    /// Whether this node has a way to a leader with a majority.
+    /// Whether this node has a path to a leader of the group that has a majority.
     pub(crate) fn reaches(&self, route: &Route) -> bool {
         self.serves(route) || route.current_detour().is_some()
     }
 
-    /// Resolves when it has none. A node that has just started gets a moment to find one.
+    /// Resolves when this node no longer reaches the group. The first check is delayed, for a node that has just
+    /// started.
     pub(super) async fn until_lost(&self, route: &Route) {
         sleep(REACH_CHECK_PAUSE).await;
         while self.reaches(route) {
@@ -53,7 +55,7 @@ impl Groups {
         (!self.is_direct(route, &self.ways.lock())).then_some(detour.via)
     }
 
-    /// The groups that this node reaches, for its report.
+    /// A [`Way`] for each group that this node reaches, for its report.
     pub(crate) fn own_ways(&self) -> Vec<Way> {
         let (ways, me) = (self.ways.lock(), self.cluster().me());
         let way_to = |route: &Route| {
@@ -83,7 +85,8 @@ impl Groups {
         all.filter_map(way_to).collect()
     }
 
-    /// Takes note of the ways of any node, and chooses the detours anew.
+    /// Stores which groups `node` reaches and which of them lag, and chooses the detours anew. `is_answer` means that
+    /// its report answers one of this node.
     pub(crate) fn store_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
         let (now, mut is_news) = (Instant::now(), false);
         for way in heard.iter().filter(|it| it.lags) {
@@ -104,7 +107,8 @@ impl Groups {
                 std::mem::replace(known, detour).map(|it| it.via) != detour.map(|it| it.via)
             });
         }
-        // A node whose link to that leader is cut must learn of it before the publish is answered.
+        // Pass new lag on at once: a node that is cut off from that leader must learn of it before the publish is
+        // answered.
         if is_news {
             self.news.send_replace(());
         }
@@ -135,7 +139,7 @@ impl Groups {
         }
     }
 
-    /// The groups whose channels may lag. A node that has just started cannot know yet that they do not.
+    /// The groups whose channels may lag. Just after its start, a node assumes that all of them do.
     pub(super) fn lagging_routes(&self) -> Vec<&Route> {
         let (now, known) = (Instant::now(), self.lagging.borrow());
         let lags = |it: &&Route| now < *known.get(&it.id.0).unwrap_or(&(self.started + LAG_TTL));

@@ -1,4 +1,4 @@
-//! Orders of a recovery to the node whose replica a group continues from.
+//! During a recovery, orders a node to continue a group from its own replica alone, and carries out such orders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,11 +9,12 @@ use zonemq_raft::{Continuation, GroupId, Peers, codec};
 use super::groups::Groups;
 use crate::message_kinds::Forwarded;
 
-/// A large snapshot takes longer. The order goes on then, and the next plan finds out how it has ended.
+/// How long the sender of an order waits. With a large snapshot, the order goes on after that, and the next plan of the
+/// recovery finds out how it has ended.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const START_PAUSE: Duration = Duration::from_millis(20);
 
-/// Sends an order to a node, or carries it out here if `peers` is `None`.
+/// Sends an order (a group number, and how the group continues) to `node`, or carries it out here if `peers` is `None`.
 pub(super) async fn give(
     groups: &Arc<Groups>,
     peers: Option<&Peers>,

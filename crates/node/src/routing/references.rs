@@ -1,5 +1,6 @@
-//! Before a command that [mentions queues](Command::referenced_queues) of other groups is executed, the leaders of those
-//! groups check what it requires of them, and whether the caller may use them.
+//! Checks the queues in other groups that a command [mentions](Command::referenced_queues), such as a dead-letter
+//! queue. Before the command is executed, the leaders of those groups check what it requires of the queues, and whether
+//! the caller may use them.
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -12,7 +13,8 @@ use super::route::Route;
 use super::router::{Router, Unavailable};
 
 impl Router {
-    /// The error that the command gets because of other groups, if any.
+    /// Checks the queues that a command mentions in other groups than its own (`home`). Returns the error for the
+    /// command, if any.
     pub(super) async fn check_references(
         &self,
         home: &Route,
@@ -54,7 +56,8 @@ impl Router {
         if reply != unknown {
             return Ok(reply);
         }
-        // Checks need no log entries, which anybody could cause with a wrong token.
+        // Ask the other groups with checks, which need no log entry. Otherwise, a wrong token would cause an entry in
+        // every group.
         let others = self.groups.routes_to_queues().filter(|it| it.id != home.id);
         let mut checks = FuturesUnordered::new();
         for route in others {
@@ -63,7 +66,7 @@ impl Router {
         while let Some((route, checked)) = checks.next().await {
             if checked.is_ok_and(|checked| checked != unknown) {
                 let reply = self.execute_single_group(route, command, by).await?;
-                // Under earlier rules, only the group of the named topic may confirm.
+                // Under earlier rules versions, only the group of the named topic may confirm.
                 if !matches!(reply, Err(CommandError::NeedsDirectory)) {
                     return Ok(reply);
                 }
@@ -72,8 +75,8 @@ impl Router {
         Ok(unknown)
     }
 
-    /// Nobody looks at the dead-letter queue of a queue that is created although it exists, or changed although it does
-    /// not.
+    /// Returns an `error` about a referenced dead-letter queue, unless the command never gets that far: it creates a
+    /// queue that exists, or changes one that does not.
     async fn unless_irrelevant(
         &self,
         error: CommandError,
@@ -97,7 +100,8 @@ impl Router {
             .is_ok())
     }
 
-    /// Whether the source of a move task is the dead-letter queue of any queue. Only a no needs all groups.
+    /// Whether the source of a move task is the dead-letter queue of any queue. Only the answer `false` needs all
+    /// groups to respond.
     async fn has_sources_anywhere(&self, command: &Command) -> Result<bool, Unavailable> {
         let groups = self.groups.routes_to_queues();
         let mut answers: FuturesUnordered<_> =

@@ -1,4 +1,8 @@
-//! Reports that the nodes of a cluster with queue groups exchange: the groups that each leads, and their state.
+//! The reports that the nodes of a cluster with queue groups exchange: each node's disk, and the state of the groups
+//! that it leads.
+//!
+//! A node has no replica of most groups, so it learns their leaders from these reports. A report counts for
+//! `REPORT_TTL`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,9 +33,9 @@ const MAX_LAG: Duration = Duration::from_secs(1);
 pub(super) struct NodeReport {
     node: u64,
     disk: DiskSpace,
-    /// Whether it knows the placement, and is not about to stop.
+    /// Whether the node knows the placement of the queue groups, and is not about to stop.
     is_ready: bool,
-    /// The groups whose replicas here are complete, and could serve as leaders.
+    /// The groups whose replicas on the node are complete, and could serve as leaders.
     complete: BTreeSet<u32>,
     led: Vec<GroupReport>,
 }
@@ -45,7 +49,7 @@ pub(crate) struct Reports {
     /// Turns true before the node gives away its leaderships.
     leaving: watch::Receiver<bool>,
     heard: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
-    /// For each group that this node has led.
+    /// Earlier commit indexes of each group that this node has led.
     commits: Mutex<BTreeMap<GroupId, Commits>>,
     started: Instant,
 }
@@ -63,7 +67,7 @@ impl Reports {
         }
     }
 
-    /// The report of this node, as it is sent. Since rules 13, its ways follow.
+    /// The encoded report of this node. Since rules version 13, it is followed by the groups that the node reaches.
     pub(crate) fn encoded(&self) -> Bytes {
         let rules = self.groups.cluster().read(|state| state.cluster().rules);
         if rules.deliver_to_owners() {
@@ -73,7 +77,8 @@ impl Reports {
         }
     }
 
-    /// Stores the report of any node. One of a later release may not be understood, and then counts as silence.
+    /// Stores the encoded report of any node. A report of a later release that cannot be decoded is ignored.
+    /// `is_answer` means that it answers a report of this node.
     pub(crate) fn store(&self, encoded: &[u8], is_answer: bool) {
         let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
         if let Ok((report, ways)) =
@@ -111,7 +116,7 @@ impl Reports {
         }
     }
 
-    /// Members that lack the entry `required_index` are behind.
+    /// The report on a group that this node leads. Members that lack the entry `required_index` are listed as behind.
     fn of_group(
         &self,
         replica: &LeaderService,
@@ -154,7 +159,7 @@ impl Reports {
         let mut heard = self.heard.lock();
         heard.insert(report.node, (Instant::now(), report));
         heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
-        // Without queue groups, no further report may come.
+        // Without queue groups, no further report may come that would clear the flag again.
         let is_any_full =
             heard.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
         self.disk_monitor.note_any_full(is_any_full);
@@ -165,7 +170,7 @@ impl Reports {
         *self.leaving.borrow()
     }
 
-    /// Whether this node has run for so long that it would have heard of each leader.
+    /// Whether this node has run long enough to have received a report from each leader.
     pub(crate) fn are_complete(&self) -> bool {
         self.started.elapsed() >= REPORT_TTL
     }
@@ -202,7 +207,7 @@ impl Reports {
 /// does not tell what members should have by now.
 #[derive(Debug, Default)]
 struct Commits {
-    /// At least [`MAX_LAG`] old.
+    /// A commit index that is at least [`MAX_LAG`] old.
     required_index: u64,
     next: Option<(Instant, u64)>,
 }

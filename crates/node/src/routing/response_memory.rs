@@ -1,6 +1,8 @@
-//! A receive of large messages waits until its response fits into the memory of this node. It does so before it takes
-//! them, so their visibility timeout does not run meanwhile. If the size was not known and the reply does not fit, that is
-//! dropped, and asked for again when it does.
+//! Makes a receive of large messages wait until its response fits into the memory of this node.
+//!
+//! The receive waits before it takes the messages, so their visibility timeout does not run meanwhile. If the size was
+//! not known and the reply does not fit, the router drops the reply, and asks for it again under the same id when there
+//! is room.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -12,9 +14,10 @@ use zonemq_queue::ids::QueueKey;
 use super::router::Router;
 use crate::body_memory::{Reservation, SMALL_BYTES, large_size};
 
-/// Time for a receive that has taken the last messages to get their bodies.
+/// How often a reservation is checked. It gives a receive that has taken the last messages time to get their bodies.
 const GRACE: Duration = Duration::from_millis(200);
-/// The replica here may be out of date, or its group without a leader.
+/// The longest time for which a reservation is kept. The local replica may be out of date, or its group without a
+/// leader.
 const LONGEST_RESERVATION: Duration = Duration::from_secs(1);
 
 impl Router {
@@ -22,7 +25,8 @@ impl Router {
         large_size(reply).is_some_and(|bytes| self.responses.is_overdrawn(bytes))
     }
 
-    /// The likely size of the response by the replicas of this node, unless it is small.
+    /// The size of the response that the replicas on this node predict for a receive, or `None` if it is small or
+    /// unknown.
     pub(super) fn large_response(&self, queue: &QueueKey, max_messages: u64) -> Option<u64> {
         let bytes_in = |group: &zonemq_raft::Group| {
             group.read(|state| state.next_receive_bytes(queue, max_messages))
@@ -44,7 +48,7 @@ impl Router {
         (bytes > SMALL_BYTES && !is_short()).then(|| bytes.min(most()))
     }
 
-    /// Runs a receive once there is memory for so many bytes.
+    /// Runs a receive once `bytes` of response memory are reserved for it.
     pub(super) async fn with_response_memory<F: Future>(
         &self,
         (queue, max_messages): (&QueueKey, u64),
@@ -59,7 +63,8 @@ impl Router {
         }
     }
 
-    /// If other receivers were faster, this one may wait for long, and must not hold up the next.
+    /// Keeps the reservation only while a large response is still likely. If other receivers were faster, this one may
+    /// wait for a long time, and must not hold up the next. Never returns.
     async fn keep_while_likely(
         &self,
         reserved: Reservation,

@@ -1,4 +1,5 @@
-//! A waiting receive that the regional router can move to another node.
+//! A waiting receive that the regional router, the proxy in front of the nodes, can move to another node if its node
+//! fails.
 //!
 //! Each attempt has one request id for all groups. Before it takes messages, it fences the earlier attempts: it commits
 //! an empty delete under each of their ids, in each partition. A group executes an id only once. So either the fence finds
@@ -17,17 +18,18 @@ use zonemq_queue::time::Seconds;
 use super::route::Route;
 use crate::leader::protocol::LeaderRequest;
 
-/// For one attempt and one group. A leader of release 0.3 repeats a reply without messages for ever.
+/// The most fences for one attempt in one group. The limit is for leaders of release 0.3, which repeat an empty reply
+/// for ever.
 const MAX_FENCES: usize = 8;
 
 tokio::task_local! {
     static CURRENT: Option<Resumable>;
 }
 
-/// What the router tells a node about a receive.
+/// The identity and history of a receive, which the regional router passes to the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Resumable {
-    /// That of its first attempt.
+    /// The request id of the first attempt.
     pub(crate) id: RequestId,
     /// The number of earlier attempts.
     pub(crate) moves: u64,
@@ -36,11 +38,12 @@ pub(crate) struct Resumable {
 }
 
 impl Resumable {
-    /// The leader uses the next one after each stored reply without messages.
+    /// The number of request ids that each attempt owns. The leader uses the next id after each stored reply without
+    /// messages.
     const IDS_PER_ATTEMPT: u64 = 2_048;
     pub(crate) const MAX_MOVES: u64 = RequestId::PER_RESUMABLE / Resumable::IDS_PER_ATTEMPT - 1;
 
-    /// Runs a request. All its receives that may wait count as one.
+    /// Runs `request` with this identity, which all its receives that may wait then share.
     pub(crate) fn scope<F: Future>(
         receive: Option<Resumable>,
         request: F,
@@ -57,14 +60,15 @@ impl Resumable {
         Resumable::current().is_some_and(|it| it.moves > 0)
     }
 
-    /// When the running request has begun, if it has just arrived here.
+    /// When the first attempt of the running request began, or now if it is not resumable. Valid only just after its
+    /// arrival.
     pub(super) fn start() -> Instant {
         let (now, waited) = (Instant::now(), Resumable::current().map(|it| it.waited));
         waited.and_then(|it| now.checked_sub(it)).unwrap_or(now)
     }
 
-    /// Fences the earlier attempts of the running receive in these groups, by commands that `execute` commits. Returns
-    /// the attempt that has taken messages, and where. Fails if it finds none, and a group cannot tell.
+    /// Fences the earlier attempts of the running receive in these groups. `execute` commits one fence. Returns the
+    /// attempt that has taken messages, and its group. Fails if none is found, and some group could not be fenced.
     pub(super) async fn fence_earlier<
         'r,
         E: From<NotFenced>,
@@ -86,7 +90,7 @@ impl Resumable {
                     Ok(it) if it.is_fence() => return Ok(None),
                     // The attempt was faster, found nothing, and may go on with its next id.
                     Ok(_) | Err(CommandError::OverLimit) => {}
-                    // The receive itself gets this reply next.
+                    // The queue is not here. The receive itself will get the same error.
                     Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory) => {
                         return Ok(None);
                     }
@@ -116,7 +120,7 @@ impl Resumable {
         result
     }
 
-    /// Gives the id of the running attempt to its receive, or to its fence.
+    /// Gives the request id of the running attempt to its waiting receive or its fence. Other requests keep their ids.
     pub(super) fn identify(attempt: &mut LeaderRequest) {
         if let Some(Resumable { id, moves, .. }) = Resumable::current()
             && let Some(request) = attempt.proposal_mut()

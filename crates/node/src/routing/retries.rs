@@ -1,4 +1,8 @@
 //! Repeats a request with the same id until a leader replies, or its deadline has passed.
+//!
+//! An attempt is given up when it fails, when the leader changes, or when it is slow and the path to the leader
+//! changes. The state machine executes each id only once, so an abandoned attempt that takes effect after all does no
+//! harm.
 
 use std::time::Duration;
 
@@ -30,7 +34,7 @@ impl Router {
         loop {
             let leader = leadership.borrow_and_update().leader;
             let via = route.detour.borrow().map(|it| it.via);
-            // Most attempts end before the first timer, and so never register for more.
+            // Most attempts end within `SLOW_ATTEMPT`, and so never pay for watching the detour.
             let is_late = async {
                 sleep_until(deadline.min(Instant::now() + SLOW_ATTEMPT)).await;
                 Box::pin(timeout_at(deadline, route.until_detour_is_not(via)))

@@ -1,4 +1,4 @@
-//! One Raft group as this node sees it: who leads it, and the replica here, if there is one.
+//! One Raft group as this node sees it: its leader, the path to that leader, and the local replica if there is one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,10 +16,11 @@ use zonemq_wal::RecoveredGroup;
 use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 
-/// Nodes report once a second. An older report says nothing about the present.
+/// How long a report counts as current. Nodes report once a second.
 pub(crate) const REPORT_TTL: Duration = Duration::from_secs(3);
 
-/// What the leader of a queue group tells all nodes while it has a majority. It is part of the format on the link.
+/// The report that the leader of a queue group sends to all nodes while it has a majority. It is part of the format on
+/// the link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupReport {
     pub(crate) group: u32,
@@ -27,7 +28,7 @@ pub(crate) struct GroupReport {
     pub(crate) term: u64,
     pub(crate) committed_index: u64,
     pub(crate) members: GroupMembers,
-    /// If the committed members are those of the placement: the revision of that placement.
+    /// The revision of the placement (the wanted voters of all groups), if the committed members match it.
     pub(crate) settled_at: Option<u64>,
     /// Members that do not answer, or lack entries that were committed a second ago.
     pub(crate) behind: BTreeSet<u64>,
@@ -40,7 +41,7 @@ pub(crate) struct GroupReport {
 pub(crate) enum Absence {
     #[default]
     NeverHeld,
-    /// There is one on the disk.
+    /// A replica is on the disk, and has not been started yet.
     Opening,
     /// The group has moved away after the entry with this index.
     GivenUp { index: u64 },
@@ -56,36 +57,36 @@ impl Absence {
     }
 }
 
-/// The way to a leader that this node does not reach directly.
+/// A path through other nodes to a leader that this node does not reach directly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Detour {
-    /// The next node.
+    /// The node to which this node sends the requests.
     pub(super) via: u64,
     pub(super) links: u8,
     /// When the leader was last known to have a majority.
     pub(super) since: Instant,
 }
 
-/// The way to a group.
+/// Everything that this node needs to send requests to one group.
 #[derive(Debug)]
 pub(crate) struct Route {
     pub(crate) id: GroupId,
-    /// Numbers the requests of this node to the group, whichever node leads. With one session for all groups, a request
-    /// that hangs would keep the replies of the others in memory.
+    /// The session that numbers this node's requests to the group, whichever node leads. With one session for all
+    /// groups, a request that hangs would keep the replies of the others in memory.
     pub(crate) session: Arc<Session>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     /// The latest report, and when it arrived.
     pub(crate) report: watch::Sender<Option<(Instant, Arc<GroupReport>)>>,
-    /// The messages that this node has sent to partitions there since then.
+    /// The number of messages that this node has sent to partitions in this group since the latest report.
     pub(super) sent_since_report: AtomicU64,
     replica: RwLock<Option<Arc<LeaderService>>>,
-    /// Valid while there is no replica.
+    /// Why there is no replica. Meaningless while there is one.
     pub(crate) absence: watch::Sender<Absence>,
-    /// Starts an empty replica here, for a group that was abandoned.
+    /// Notified when a recovery wants an empty replica to be started here, for a group that was abandoned.
     pub(crate) start_empty: Notify,
-    /// Notifies when it leads through another node.
+    /// The detour to the leader, if one is needed. Subscribers are notified only when its next node changes.
     pub(super) detour: watch::Sender<Option<Detour>>,
-    /// The spread queues whose partitions there were at their limit of messages in flight a moment ago.
+    /// The spread queues whose partition in this group was at its limit of messages in flight a moment ago.
     pub(crate) at_in_flight_limit: watch::Sender<BTreeSet<QueueKey>>,
     known_since: Instant,
 }
@@ -133,7 +134,7 @@ impl Route {
         (self.detour.borrow()).filter(|it| it.since.elapsed() < REPORT_TTL)
     }
 
-    /// Resolves when the next node of the detour is another one than `via`.
+    /// Resolves when the next node of the detour is no longer `via`.
     pub(super) async fn until_detour_is_not(&self, via: Option<u64>) {
         let has_changed = |now: &Option<Detour>| now.map(|it| it.via) != via;
         // The sender lives as long as `self`.

@@ -1,4 +1,4 @@
-//! A request on its way to the leader, which may take several attempts.
+//! A request on its way to the leader, in a form that can be sent again for each attempt.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::leader::request_ids::{LoneTicket, Ticket};
 /// SQS's maximum wait time.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
-/// A request to the leader, before it gets its form for one attempt.
+/// A request to the leader, from which each attempt makes a [`LeaderRequest`]. The variants are documented there.
 pub(super) enum RoutedRequest<'c> {
     Execute(&'c Command, Option<&'c Requester>, Ticket),
     ExecutePart(&'c Command, Option<&'c Requester>, Ticket),
@@ -34,7 +34,7 @@ pub(super) enum RoutedRequest<'c> {
         ticket: &'c LoneTicket,
         node: u64,
         since: Instant,
-        /// If this node shuts down: when it gives up.
+        /// Set while this node shuts down: the time at which it stops waiting for the leader's reply.
         last_until: Option<Instant>,
     },
 }
@@ -96,7 +96,7 @@ impl RoutedRequest<'_> {
         }
     }
 
-    /// Whether it is a command that [was repeated](Ticket::was_repeated).
+    /// Whether this is a command that [has had several attempts](Ticket::was_repeated).
     pub(super) fn was_repeated(&self) -> bool {
         matches!(
             self,
@@ -113,7 +113,7 @@ impl RoutedRequest<'_> {
         )
     }
 
-    /// Additional time beyond the request timeout.
+    /// The remaining wait time of a waiting receive, which is added to the request timeout. Zero for other requests.
     pub(super) fn extra_time(&self) -> Duration {
         let (RoutedRequest::Wait {
             wait_time, since, ..
@@ -130,7 +130,7 @@ impl RoutedRequest<'_> {
     }
 }
 
-/// How long a receive may wait, if its wait time is known here or not.
+/// How long a receive may wait: its `wait_time`, or the maximum of SQS if that is not known here.
 pub(super) fn longest_wait(wait_time: Option<Seconds>) -> Duration {
     wait_time.map_or(MAX_WAIT, |wait| Duration::from_secs(wait.0.into()))
 }

@@ -1,4 +1,9 @@
-//! Routes requests to the leader of their group, on this node or on another one.
+//! The entry point for commands: finds the groups that a command concerns, and has their leaders execute it.
+//!
+//! A command is retried under one request id until a leader replies or the request timeout has passed, so it takes
+//! effect at most once. A command's *home* is the group of the queue or topic that it names. A *partition* is the part
+//! of a [spread queue](zonemq_queue::spread) in one group. If a leader replies that this node's view of either is out
+//! of date, the command is routed again.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
@@ -34,7 +39,8 @@ const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
-/// The deadline of a whole receive is this much later than that of a single attempt, whose error says more.
+/// The deadline of a whole receive is this much later than that of a single attempt, so that the attempt's more
+/// detailed error comes first.
 const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 
 /// There was no reply before the deadline. The request may still take effect.
@@ -62,8 +68,8 @@ impl Unavailable {
         Unavailable { reason }
     }
 
-    /// For the reply to a request of which something may be stored already. Throttling would tell the client that
-    /// nothing is.
+    /// Turns a throttling error into `Unavailable`, for a request that may already be stored in part or by an earlier
+    /// attempt. Throttling would tell the client that nothing is stored.
     pub(super) fn if_throttled(reply: Reply) -> Result<Reply, Unavailable> {
         match reply {
             Err(why) if why.is_throttling() && !is_injected(Bug::RefusedAfterAnAttempt) => {
@@ -92,15 +98,15 @@ pub(crate) struct Router {
     /// Whether this node is configured to bootstrap queue groups.
     pub(crate) wants_queue_groups: bool,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
-    /// Time to find a leader with a majority.
+    /// How long a request may take to get the reply of a leader.
     pub(crate) request_timeout: Duration,
     /// Turns true when the node shuts down: receivers stop waiting.
     pub(crate) stopping: watch::Receiver<bool>,
     /// Limits log messages about failed requests.
     pub(crate) failures: Arc<LogThrottle>,
-    /// Which partition is tried next, as a fraction of all.
+    /// The position of the partition that is tried first next time, as a fraction of 2^32.
     pub(crate) turn: Arc<AtomicU32>,
-    /// The responses that are being made or written.
+    /// The memory budget for responses that are being built or written.
     pub(crate) responses: BodyMemory,
 }
 
@@ -115,7 +121,7 @@ impl Router {
         self.execute_borrowed(&command, requester.as_deref()).await
     }
 
-    /// The same for a caller that needs the command afterwards.
+    /// Like [`execute`](Self::execute), for a caller that needs the command afterwards.
     pub(crate) fn execute_borrowed(
         &self,
         command: &Command,
@@ -164,7 +170,8 @@ impl Router {
                 None => self.dispatch(command, requester).await,
             }
         };
-        // A receive can take any number of attempts, each with a request timeout of its own.
+        // A receive can take any number of attempts, each with a request timeout of its own, so it needs an overall
+        // deadline.
         tokio::select! {
             biased;
             reply = receive => match reply {
@@ -178,7 +185,8 @@ impl Router {
         }
     }
 
-    /// The wait time of a receive, as far as this node knows.
+    /// The wait time of a receive: the `requested` one, or else the queue's default if this node has a replica that
+    /// knows it.
     fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Option<Seconds> {
         requested.or_else(|| {
             let replica = self.groups.route_to_queue(queue).local_service()?;
@@ -186,7 +194,7 @@ impl Router {
         })
     }
 
-    /// Waits for the wait time of a receive that arrives now, and the request timeout.
+    /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
     async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
         let overdue = Resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
         // Twice, because this node may not have applied a change of the queue's wait time yet.
@@ -230,6 +238,7 @@ impl Router {
             } else {
                 self.execute_single_group(home, command, requester).await?
             };
+            // The leader may know more than this node: that the queue is spread, or that there are queue groups.
             match (Spread::told_by(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
                     let again =
@@ -247,6 +256,7 @@ impl Router {
                 }
                 _ => {}
             }
+            // Learn the directory of groups, and route the command again.
             Box::pin(self.until_current(self.groups.of_cluster())).await?;
         }
     }
@@ -258,7 +268,8 @@ impl Router {
         })
     }
 
-    /// Executes a command in which other groups than its `home` have a say.
+    /// Executes a command that also concerns other groups than its own (`home`): a listing, or one that refers to their
+    /// queues.
     async fn execute_cross_group(
         &self,
         home: &Route,
@@ -277,7 +288,7 @@ impl Router {
         }
     }
 
-    /// Executes the part of such a command that concerns one group.
+    /// Executes a command that spans groups in one of them. The caller takes care of the other groups.
     pub(super) async fn execute_group_part(
         &self,
         route: &Route,

@@ -1,4 +1,4 @@
-//! Which features the rules version of the cluster allows.
+//! Tells which features the cluster's [`RulesVersion`] allows: the version of the state machine that all nodes follow.
 
 use zonemq_queue::cluster::rules::RulesVersion;
 
@@ -10,7 +10,7 @@ impl Router {
         self.rules_support(RulesVersion::supports_topics).await
     }
 
-    /// Whether the current rules support access keys. In a new cluster, waits as well.
+    /// Whether the current rules support access keys. In a new cluster, waits until the rules are settled.
     pub(crate) async fn supports_access_keys(&self) -> bool {
         self.rules_support(RulesVersion::supports_access_keys).await
     }
@@ -20,7 +20,7 @@ impl Router {
         self.rules_support(RulesVersion::supports_encryption).await
     }
 
-    /// Whether the current rules pass this test. In a new cluster, waits until they are settled.
+    /// Whether the current rules version satisfies `enough`. In a new cluster, waits until the rules are settled.
     pub(crate) async fn rules_support(&self, enough: fn(RulesVersion) -> bool) -> bool {
         let group = self.groups.cluster();
         let is_supported = || group.read(|state| enough(state.cluster().rules));
@@ -30,7 +30,7 @@ impl Router {
         is_supported()
     }
 
-    /// Every node supports the rules that are in force here.
+    /// The rules version that this node has applied. Every node of the cluster supports it.
     pub(crate) fn rules(&self) -> RulesVersion {
         self.groups.cluster().read(|state| state.cluster().rules)
     }

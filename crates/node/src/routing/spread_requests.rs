@@ -1,4 +1,7 @@
-//! What each request means for a spread queue, except for receives (`polls.rs`) and FIFO sends (`fifo_sends.rs`).
+//! Executes requests for a [spread queue](zonemq_queue::spread), except receives (`polls.rs`) and FIFO sends
+//! (`fifo_sends.rs`).
+//!
+//! Such a queue has a *partition* in each of several groups. The group that its name maps to is its *home*.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -29,7 +32,7 @@ fn keys_of(command: &Command) -> impl Iterator<Item = MessageKey> {
     (0..).map_while(key_at)
 }
 
-/// The same command for the messages at these positions.
+/// A copy of `command` with only the messages at these positions.
 fn part_of(command: &Command, positions: &[usize]) -> Command {
     let mut part = command.clone();
     match &mut part {
@@ -43,8 +46,8 @@ fn part_of(command: &Command, positions: &[usize]) -> Command {
 }
 
 impl Router {
-    /// What the cluster's own group knows of the queue of a command that partitions take part in. That may be out of
-    /// date, which the leaders then tell.
+    /// How the command's queue is spread according to the cluster's own group, if the command needs its partitions. If
+    /// that is out of date, the leaders say so in their replies.
     pub(super) fn known_spread(&self, command: &Command) -> Option<Spread> {
         match command {
             Command::SendMessages { queue, .. }
@@ -91,7 +94,8 @@ impl Router {
                     .execute_single_group(partitions.home(), command, by)
                     .await?;
             }
-            // Only FIFO sends are refused in part, and their accepted messages are duplicates the next time.
+            // Only FIFO sends are refused in part. When they are repeated, their accepted messages count as
+            // duplicates.
             match Spread::told_by(&reply) {
                 Some(newer) => spread = newer,
                 None if is_stored_in_part => return Unavailable::if_throttled(reply),
@@ -101,7 +105,7 @@ impl Router {
         }
     }
 
-    /// `GetQueueAttributes` for a caller that needs no counts, and so no other partition than the home.
+    /// Executes `GetQueueAttributes` for a caller that needs no message counts, and therefore only the queue's home.
     pub(crate) async fn describe_settings(
         &self,
         command: &Command,
@@ -147,7 +151,7 @@ impl Router {
         keys_of(command).any(|key| self.partition_of(key).is_some())
     }
 
-    /// A forged receipt handle can name any group.
+    /// The partition that a message key names, if that group exists. A forged receipt handle can name any group.
     fn partition_of(&self, key: MessageKey) -> Option<GroupId> {
         let mut groups = self.groups.directory().all_groups();
         key.partition()
@@ -172,14 +176,14 @@ impl Router {
                 .execute_single_group(self.groups.route(*group), &part, by)
                 .await?
             {
-                // That group has no partition, and the home has the right error.
+                // That group has no partition of the queue. The home returns the proper error.
                 Err(CommandError::NeedsDirectory) => {
                     self.execute_single_group(home, &part, by).await
                 }
                 reply => Ok(reply),
             }
         });
-        // The available partitions finish their parts.
+        // `join_all`, so that the available partitions finish their parts even if another one fails.
         let replies: Vec<Reply> = join_all(replies)
             .await
             .into_iter()
@@ -221,11 +225,12 @@ impl Partitions<'_> {
         }
     }
 
-    /// Prefers partitions that are led nearby, until they are busy or their nodes are crowded. Among busy ones, a slow
-    /// partition has more open requests, and so gets fewer new ones.
-    /// Every node stores the cluster's own group, so that is the last resort.
+    /// Sends to one partition of a standard queue. Partitions with a nearby leader are preferred until they are busy or
+    /// their nodes are crowded. Among busy ones, a slow partition has more open requests, and so gets fewer new ones.
+    /// The cluster's own group is the last resort, because every node stores it.
     async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
         let crowded = self.router.crowded_groups(self.queue);
+        // Compared in order: a full disk is worst, then the limit of messages in flight, then the cluster's own group.
         let cost = |route: &&Route| {
             let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
             let open = route.session.open_requests();
@@ -258,8 +263,8 @@ impl Partitions<'_> {
         done(self.attempt_while_served(route, command).await?)
     }
 
-    /// The home is purged last, and only then does the cooldown begin. So the retry of a purge that has failed repeats all
-    /// of it.
+    /// Purges all partitions. The home is purged last, which starts the cooldown, so the retry of a failed purge
+    /// repeats all of it.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
         let router = self.router;
         // Under earlier rules, the home may not be able to check the cooldown without purging.
@@ -295,7 +300,8 @@ impl Partitions<'_> {
         }
     }
 
-    /// The deletion may wait behind messages for a group whose disks are full. A purge frees that space.
+    /// Deletes the queue at its home, which tells the partitions. That notice may wait behind messages for a group
+    /// whose disks are full, so the partitions are then purged to free space.
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
         let reply = self
             .router
@@ -310,7 +316,7 @@ impl Partitions<'_> {
         Ok(reply)
     }
 
-    /// Succeeds if any part was still running.
+    /// Cancels a move task in all partitions. Succeeds if it was still running in any of them.
     async fn cancel_move_task(self, command: &Command) -> Result<Reply, Unavailable> {
         let mut replies = try_join_all(self.all().map(|it| self.execute(it, command))).await?;
         let Command::CancelMessageMoveTask { source, task } = command else {

@@ -1,4 +1,5 @@
-//! The spread FIFO queues for which this node repeats a part of a batch that an overloaded partition has refused.
+//! Tracks the spread FIFO queues for which this node is retrying a part of a batch that an overloaded partition has
+//! refused. New batches for several partitions of such a queue are refused meanwhile.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use zonemq_queue::ids::QueueKey;
 /// The pause before such a part is repeated.
 pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
 
-/// For each queue, the time by which the last repetition has its place in the backlog, or is refused again.
+/// For each queue, the time by which the latest retry has been admitted to the leader's backlog, or refused again.
 #[derive(Debug, Default)]
 pub(super) struct UnfinishedBatches(Mutex<BTreeMap<QueueKey, Instant>>);
 

@@ -1,5 +1,9 @@
-//! What other nodes tell of the groups that they reach. So a node whose link to a leader is cut finds a detour, and can
-//! tell such a group from one without a majority. Nodes also learn here which groups have channels that lag.
+//! Distance-vector routing between nodes, as in RIP, for a node whose link to a leader is cut.
+//!
+//! Each node reports a [`Way`] for each group that it reaches: the number of links to the leader, and the age of that
+//! knowledge. A node without a direct link uses the answering neighbour with the fewest links. Ages add up along the
+//! path, so a lost group is forgotten after `REPORT_TTL`, even if nodes repeat each other. This also tells a cut link
+//! from a group without a majority. The same reports say which groups are late in delivering messages to other groups.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,36 +13,37 @@ use tokio::time::Instant;
 
 use super::route::{Detour, REPORT_TTL};
 
-/// A request passes through at most so many other nodes.
+/// The maximum number of nodes that relay one request.
 pub(super) const MAX_RELAYS: u8 = 3;
-/// Nodes exchange reports once a second. One that has not answered for so long is not reached.
+/// A node that has not answered for this long counts as unreachable. Nodes exchange reports once a second.
 const ANSWER_TTL: Duration = Duration::from_secs(2);
 
-/// A node reaches a group that has a majority. It is part of the format on the link, since rules 13.
+/// A node's statement that it reaches a group with a majority. It is part of the format on the link, since rules
+/// version 13.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Way {
     pub(super) group: u32,
-    /// Since its leader has said so. Ages add up, so a lost group is soon forgotten, however nodes repeat each other.
+    /// The time since the group's leader last reported a majority.
     pub(super) age_millis: u64,
     /// The number of links to the leader.
     pub(super) links: u8,
-    /// Whether its channels may have messages whose senders have got their responses.
+    /// Whether the group may still hold messages for other groups whose senders have already got their responses.
     pub(super) lags: bool,
 }
 
 #[derive(Debug, Default)]
 struct Neighbour {
     answered_at: Option<Instant>,
-    /// By group, with the time when its leader had a majority.
+    /// The neighbour's way to each group, with the time at which that group's leader last had a majority.
     ways: BTreeMap<u32, (Way, Instant)>,
 }
 
-/// The latest news from each node.
+/// The latest ways that each other node has reported, by node id.
 #[derive(Debug, Default)]
 pub(super) struct Ways(BTreeMap<u64, Neighbour>);
 
 impl Ways {
-    /// A report that answers one of this node shows that the link works in both directions.
+    /// Replaces the ways of `node`. If its report `is_answer` to one of this node, the link works in both directions.
     pub(super) fn store(&mut self, node: u64, ways: &[Way], is_answer: bool, now: Instant) {
         let neighbour = self.0.entry(node).or_default();
         neighbour.answered_at = is_answer.then_some(now).or(neighbour.answered_at);
@@ -55,7 +60,7 @@ impl Ways {
         answered_at.is_some_and(|at| now < at + ANSWER_TTL)
     }
 
-    /// What a node has last told of a group.
+    /// The way to `group` that `node` has last reported.
     pub(super) fn of(&self, node: u64, group: u32) -> Option<Way> {
         Some(self.0.get(&node)?.ways.get(&group)?.0)
     }

@@ -1,4 +1,9 @@
-//! The leader's decisions about full disks and memory, based on the free space of each voter.
+//! The leader's decisions about full disks and memory, as pure functions of what the nodes report.
+//!
+//! A leader has three remedies. It pauses replication to a follower whose disk is full while the others are a majority,
+//! or whose memory is too small for the state. It hands its leadership to a voter with more space. And it refuses sends
+//! while its own disk is full, or no majority has space. Receives and deletes are never refused, since they free space.
+//! Of three nodes, one full follower is paused. With two full nodes, sends are refused.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,11 +19,11 @@ const SPACE_TO_LEAD: u64 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FreeSpace {
-    /// Less than its reserve.
+    /// Less free space than the node's reserve (see [`disk`](super::disk)).
     Full,
-    /// More than its reserve, but not enough to lead.
+    /// At least the reserve is free, but too little to become the leader.
     Low,
-    /// Enough to lead. Also assumed for nodes of releases that do not report free space.
+    /// Enough free space to become the leader. Also assumed for nodes of releases that do not report free space.
     Ample,
 }
 
@@ -34,17 +39,20 @@ impl From<DiskSpace> for FreeSpace {
     }
 }
 
-/// What the leader of a group does.
+/// The actions that the leader of a group should take because of disks and memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
-    /// For lack of disk space. Memory is [refused by queue](super::memory_levels::Thresholds).
+    /// Whether sends are refused for lack of disk space. A lack of memory is [handled by
+    /// queue](super::memory_levels::Thresholds).
     pub(crate) refuses_sends: bool,
+    /// The followers that get no entries, with the reason.
     pub(crate) paused: BTreeMap<u64, Pause>,
-    /// It hands over to one of these.
+    /// The nodes to which the leader should hand its leadership. Empty if it should stay.
     pub(crate) successors: BTreeSet<u64>,
 }
 
-/// Plans for the leader `me`. `disks` has the nodes that respond, and `durable` the ends of their logs.
+/// Plans for the leader `me`. `disks` has only the nodes that respond, and `durable` the last durable index of each
+/// log.
 pub(crate) fn plan(
     me: u64,
     members: &GroupMembers,
@@ -53,7 +61,7 @@ pub(crate) fn plan(
     durable: &BTreeMap<u64, u64>,
 ) -> Plan {
     let mut paused = BTreeMap::new();
-    // Memory first: a node survives a full disk.
+    // Pauses for memory are chosen first: a node survives a full disk, but not a lack of memory.
     let mut fullest_first: Vec<u64> = members.all().into_iter().collect();
     fullest_first.sort_by_key(|node| (Reverse(memory.of(*node).peak), durable.get(node)));
     for node in fullest_first {
@@ -81,18 +89,17 @@ pub(crate) fn plan(
     }
 }
 
-/// What follows from the disks alone.
+/// The leader's decision if only the disks are considered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Decision {
     AcceptSends,
     /// The remaining space is for receives and deletes, which free space.
     RefuseSends,
-    /// The leader's own disk is full: one of these nodes takes over, and accepts sends.
+    /// The leader's own disk is full: one of these nodes should take over, and accept sends.
     HandOver(BTreeSet<u64>),
 }
 
-/// Decides for the leader `me`. Voters that do not respond are missing in `free_space`: they confirm nothing, whatever
-/// their free space.
+/// Decides for the leader `me`. Voters that do not respond are missing in `free_space`, and count towards no majority.
 fn decide(me: u64, members: &GroupMembers, free_space: &BTreeMap<u64, FreeSpace>) -> Decision {
     let space_of = |node: u64| free_space.get(&node).copied();
     let voters = members.all_voters();

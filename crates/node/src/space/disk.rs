@@ -1,5 +1,10 @@
 //! Reserves disk space for operations that free space. Sends are rejected before a majority of the nodes has full
 //! disks, so that messages can still be deleted, votes stored and snapshots written.
+//!
+//! Each node keeps a *reserve*: four log segments, 130 bytes for each message, and 64 KiB for each queue group. With
+//! segments of 16 MiB, a million messages and no queue groups, that is 188 MiB. The disk counts as full once less is
+//! free, and until a quarter more than the reserve is free again. While a disk is full, the node takes extra snapshots,
+//! because only a snapshot lets the log drop the bodies of deleted messages.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,20 +23,22 @@ use super::memory::MemoryMonitor;
 
 /// The longest and the shortest pause between checks of free space.
 pub(crate) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
-/// Assumed maximum write rate, 1 GiB a second: a disk is checked again before it can be full.
+/// The assumed highest write rate, about 1 GiB a second. A disk is checked again before it could be full at that rate.
 const MAX_BYTES_PER_MILLISECOND: u64 = 1 << 20;
-/// For deletes of a backlog, and for preallocated segments.
+/// The log segments in the reserve: for the entries that delete a backlog, and for preallocated segments.
 const RESERVED_SEGMENTS: u64 = 4;
-/// For each queue group: its snapshot twice, in blocks of the file system, and its entries of a round of snapshots.
+/// The reserve for each queue group: two snapshots in whole blocks of the file system, and its log entries between
+/// snapshots.
 const RESERVED_GROUP_BYTES: u64 = 64 << 10;
-/// For a new snapshot next to the last one: the size of a message in both.
+/// The reserve for each message: its size in two snapshots, since a new one is written before the last is removed.
 const SNAPSHOT_MESSAGE_BYTES: u64 = 130;
 /// A rejected client waits at most this long to learn which disks are full.
 const DECISION_TIMEOUT: Duration = Duration::from_millis(500);
-/// Deleted messages use space until the next snapshot. When disks are full, one is taken each time that one in this
-/// many messages is gone: each is smaller than the one before.
+/// While disks are full, a snapshot is taken whenever one in this many messages has been deleted, to free their space.
+/// Each of these snapshots is smaller than the one before.
 const SNAPSHOT_FRACTION: u64 = 8;
-/// Otherwise the next snapshot is taken after this time, plus a second for every 10,000 messages.
+/// While disks are full and few messages are deleted, the time between snapshots. A second is added for every 10,000
+/// messages.
 const SNAPSHOT_PAUSE: Duration = Duration::from_secs(10);
 
 /// Time until the next check.
@@ -60,7 +67,7 @@ pub(crate) struct LeaderDecision {
 pub(crate) struct DiskMonitor {
     pub(crate) disk: watch::Sender<DiskSpace>,
     pub(crate) decision: watch::Sender<LeaderDecision>,
-    /// Requests the current decision.
+    /// Wakes the task that updates `decision`.
     pub(crate) refresh: Arc<Notify>,
     /// Whether any node has just reported a full disk. Only nodes with queue groups report.
     pub(crate) is_any_full: watch::Sender<bool>,
@@ -117,7 +124,7 @@ impl DiskMonitor {
         self.decision().full_disks.clone()
     }
 
-    /// Whether the leader of this node has a majority, if it has reported so recently.
+    /// Whether this node's leader has a majority, if the leader has reported that recently.
     pub(crate) fn leader_hears_majority(&self) -> Option<bool> {
         self.decision().leader_hears_majority
     }
@@ -144,7 +151,8 @@ impl DiskMonitor {
         self.decision.borrow()
     }
 
-    /// The same, after waiting until this node knows of the leader's decision.
+    /// Like [`rejection_message`](Self::rejection_message), but first waits briefly for this node to learn the leader's
+    /// decision.
     pub(crate) async fn latest_rejection_message(&self) -> String {
         let mut decision = self.decision.subscribe();
         if !decision.borrow().refuses_sends {
@@ -156,8 +164,8 @@ impl DiskMonitor {
         self.rejection_message()
     }
 
-    /// Monitors the disk of a folder and the existence of the log, as long as `replicas` returns those of the node.
-    /// While any node lacks space, it takes the snapshots that free some.
+    /// Starts a task that checks the free space of `folder`, and that the log's files still exist. While any node lacks
+    /// space, it takes snapshots to free some. `replicas` returns the groups of this node, or `None` to end the task.
     pub(crate) fn watch(
         &self,
         world: &AnyWorld,
@@ -188,7 +196,8 @@ impl DiskMonitor {
                         || space.decision().has_paused_followers
                         || !memory.own.lock().paused_nodes.is_empty()
                         || *space.is_any_full.borrow();
-                    // A request is ignored while an earlier snapshot is being written, so the result is checked.
+                    // A request for a snapshot is ignored while another is being written, so check whether the last
+                    // one is current.
                     let mut statuses = groups.iter().map(|group| group.status());
                     let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);
                     if last_snapshot.is_outdated(is_wanted, is_behind, messages, Instant::now()) {
@@ -212,7 +221,8 @@ impl DiskMonitor {
     }
 
     fn record(&self, free_bytes: u64, reserve_bytes: u64) {
-        // One segment more than the reserve must be free, or sends would alternately be accepted and rejected.
+        // Hysteresis: a full disk needs a quarter more than the reserve, which is at least one segment. Otherwise,
+        // sends would alternately be accepted and rejected.
         let segment_bytes = reserve_bytes / RESERVED_SEGMENTS;
         let was_full = self.disk.borrow().is_full;
         let needed = reserve_bytes + if was_full { segment_bytes } else { 0 };
@@ -246,8 +256,8 @@ struct LastSnapshot {
 }
 
 impl LastSnapshot {
-    /// Whether to take a snapshot, if disks are full: at once, then each time that some messages are gone, and after
-    /// a while if the last one lacks entries.
+    /// Whether to take a snapshot now, which is then recorded as taken. While space `is_wanted`, one is due at once,
+    /// then whenever enough messages are deleted, and after a pause if the last snapshot `is_behind` the log.
     fn is_outdated(
         &mut self,
         is_wanted: bool,

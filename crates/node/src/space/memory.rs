@@ -1,4 +1,4 @@
-//! What this node knows of the memory of all nodes, and the queues that take no messages because of it.
+//! Tracks the memory use of all nodes, and the queues and topics whose sends are slowed down or refused because of it.
 //!
 //! The memory of a state is [estimated](State::memory_bytes), not measured. So it falls at once after a purge, whatever
 //! the allocator keeps, and a leader knows what an entry costs its followers before they get it.
@@ -20,56 +20,61 @@ use zonemq_raft::{Group, GroupId};
 
 use super::memory_levels::Levels;
 
-/// The least that a receive may take, and the size from which ten of the largest messages fit.
+/// The range of the limit for the bytes of one receive. From its end on, ten of the largest messages fit, and no limit
+/// is set.
 const RECEIVE_BYTES: Range<u32> = 2 << 20..11 << 20;
-/// Ten messages of 256 KiB. Unused memory allows no more than that, since XML can make a response six times as large.
+/// The size of ten messages of 256 KiB. Spare memory raises the limit of a receive no further, since XML can make a
+/// response six times as large.
 const FULL_RECEIVE_BYTES: u64 = 10 * (260 << 10);
 
-/// What a node tells the others. It is part of the format on the link.
+/// A node's report of its memory use to the other nodes. It is part of the format on the link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemoryReport {
     pub(crate) capacity_bytes: u64,
-    /// The state of each group that it stores.
+    /// The estimated size of the state of each group that the node stores, by group number.
     pub(crate) group_bytes: BTreeMap<u32, u64>,
-    /// Log entries that wait for a slow disk.
+    /// The size of the log entries that wait for a slow disk.
     pub(crate) unwritten_bytes: u64,
-    /// With queue groups: the largest queues that it refuses as their leader, for the topics of other groups.
+    /// With queue groups: the largest queues for which this node, as their leader, refuses sends. Topics in other
+    /// groups need to know them.
     pub(crate) refused: Vec<QueueKey>,
-    /// Those of them for which it slows down instead.
+    /// The queues in `refused` whose sends are slowed down instead of refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) slowed: Vec<QueueKey>,
 }
 
-/// The reports of all nodes, which the leader of the cluster's own group collects and passes on.
+/// The latest report of each node, by node id. The leader of the cluster's own group collects them and passes them on.
 pub(crate) type MemoryReports = BTreeMap<u64, MemoryReport>;
 
-/// What takes no messages.
+/// The queues, topics and groups that accept no messages for lack of memory.
 #[derive(Debug, Default)]
 pub(crate) struct Refused {
     pub(crate) queues: BTreeSet<QueueKey>,
-    /// FIFO topics, because of their deduplication ids.
+    /// FIFO topics whose deduplication ids take too much memory.
     pub(crate) topics: BTreeSet<TopicKey>,
-    /// Queues that take no messages by way of dead letters either, so their sources are refused too.
+    /// Dead-letter queues that must not grow through dead letters either, so sends to their source queues are refused
+    /// too.
     pub(crate) with_sources: BTreeSet<QueueKey>,
-    /// With all their queues and topics.
+    /// Groups in which all sends and publishes are refused.
     pub(crate) groups: BTreeSet<GroupId>,
-    /// Those of `queues` that take messages slowly if they are being consumed.
+    /// The members of `queues` whose sends are only slowed down, provided that the queue is being consumed.
     pub(crate) with_room: BTreeSet<QueueKey>,
     /// Queues that the leaders of other groups know to be consumed.
     consumed: BTreeSet<QueueKey>,
 }
 
-/// What happens to a request.
+/// How a send or publish is treated, given the memory that is left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Accept,
-    /// It is accepted after [a wait](super::slowdown).
+    /// The request is accepted after [a wait](super::slowdown).
     SlowDown,
     Refuse,
 }
 
 impl Refused {
-    /// Adds what the leaders of queue groups report. What this node stores itself, it knows better than any report.
+    /// Adds the refused queues that the leaders of queue groups report. Queues that this node stores (`is_stored`) are
+    /// skipped, since its own state is more current than any report.
     pub(crate) fn add_reported(
         &mut self,
         reports: &MemoryReports,
@@ -90,7 +95,8 @@ impl Refused {
         }
     }
 
-    /// Dead letters and other deliveries between groups are acknowledged already, and always pass.
+    /// Judges a command for `group`. Dead letters and other deliveries between groups are already acknowledged, and
+    /// always pass.
     fn verdict(
         &self,
         command: &Command,
@@ -143,7 +149,7 @@ impl Refused {
     }
 }
 
-/// The results of the last [check](crate::full_nodes::memory_check).
+/// This node's knowledge of memory, as the last [check](crate::full_nodes::memory_check) has left it.
 #[derive(Debug, Default)]
 pub(crate) struct MemoryMonitor {
     pub(crate) reports: Mutex<MemoryReports>,
@@ -162,12 +168,13 @@ impl MemoryMonitor {
             .store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
     }
 
-    /// Whether any request may lack memory.
+    /// Whether any queue, topic or group is refused. If not, no request needs a [`verdict`](Self::verdict).
     pub(crate) fn is_any_refused(&self) -> bool {
         self.is_any_refused.load(Relaxed)
     }
 
-    /// Whether there is memory for the messages that a request would add. A repetition adds none.
+    /// Whether there is memory for the messages that a request would add. The retry of an executed request is always
+    /// accepted.
     pub(crate) fn verdict(
         &self,
         request: &Request,
@@ -184,8 +191,9 @@ impl MemoryMonitor {
         })
     }
 
-    /// The size of the messages that a receive may take, unless every response fits. A response has several copies on its
-    /// way, each needs contiguous memory, and any node may pass it on. Memory that no backlog takes is free for that.
+    /// The most bytes of messages that one receive may take, or `None` for no limit. A response is copied several times
+    /// on its way, and any node may pass it on, so the tightest node decides. Each allows a 32nd of its capacity, or an
+    /// eighth of its spare memory up to `FULL_RECEIVE_BYTES` if that is more.
     pub(crate) fn receive_bytes(&self) -> Option<u32> {
         let smallest = self
             .reports
@@ -204,7 +212,8 @@ impl MemoryMonitor {
             .filter(|it| *it < RECEIVE_BYTES.end)
     }
 
-    /// Whether a node is known to run a release with a memory budget, which has brought the errors for throttling.
+    /// Whether a node has reported its memory. If so, it runs a release that also understands the errors for
+    /// throttling.
     pub(crate) fn has_report_of(&self, node: u64) -> bool {
         self.reports.lock().contains_key(&node)
     }

@@ -1,5 +1,9 @@
-//! What follows from how full the memory of each node is. Levels are in percent of a node's
-//! [capacity](crate::memory_budget::MemoryBudget::capacity_bytes).
+//! Decides from the memory use of each node who should lead, which followers are paused, and which queues are refused.
+//!
+//! A node's *level* is its memory use in percent of its [capacity](crate::memory_budget::MemoryBudget::capacity_bytes).
+//! From 60 % on, a leader hands over to a much emptier node. From 80 % on, a group refuses sends, first to its largest
+//! queues ([`Thresholds`]). A follower is paused if the state would exceed its capacity, and it is much fuller than the
+//! leader.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +12,27 @@ use zonemq_raft::GroupMembers;
 
 use crate::memory_budget::PEAK_PERCENT;
 
-/// From here on, a node is not given leadership by one with more free memory.
+/// The level from which a node is not given leadership, if another node is much emptier.
 const SHORT_PERCENT: u64 = 50;
-/// From here on, a leader hands over to a node with more free memory.
+/// The level from which a leader hands over to a much emptier node.
 const HAND_OVER_PERCENT: u64 = 60;
-/// So much of its own level does not count while a leader can hand over, so that clients do not notice.
+/// Subtracted from the level of a leader that can hand over, so that it refuses no sends just before it does.
 const HAND_OVER_MARGIN: u64 = 50;
 
-/// A full queue grows beyond the capacity when its messages are received. Up to this level, small queues stay open.
+/// The level up to which small queues still accept sends. It is above 100, because a queue grows when its messages are
+/// received.
 const SMALL_QUEUES_END_PERCENT: u64 = 110;
-/// A small queue has less than this share of the largest one. Above the capacity, all of them together may hold less than
-/// this share of the capacity.
+/// A queue is small if it has less than this percentage of the largest one's size. Above the capacity, all small queues
+/// together must also hold less than this percentage of the capacity.
 const SMALL_PERCENT: u64 = 5;
 
-/// How full a node is if it has applied what this node has.
+/// The memory use of a node, in percent of its capacity. `now` is its level once it has applied as much as this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Level {
     pub(crate) now: u64,
-    /// The highest since the last snapshots. A follower passes it while it catches up.
+    /// The highest level since the last snapshots. A follower passes through it while it catches up from the log.
     pub(crate) peak: u64,
-    /// What it has reported itself.
+    /// The level that the node has reported itself.
     pub(crate) held: u64,
 }
 
@@ -35,7 +40,8 @@ pub(crate) struct Level {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Levels(pub(crate) BTreeMap<u64, Level>);
 
-/// Smaller differences fit into what a node has beyond its capacity.
+/// Whether `level` exceeds `than` by more than a quarter. Smaller differences fit into a node's margin beyond its
+/// capacity.
 fn is_much_fuller(level: u64, than: u64) -> bool {
     level > than + than / 4
 }
@@ -45,7 +51,7 @@ impl Levels {
         self.0.get(&node).copied().unwrap_or_default()
     }
 
-    /// Whether leaders may have to act.
+    /// Whether any node has been full enough that leaders may have to hand over or pause followers.
     pub(crate) fn is_any_high(&self) -> bool {
         self.0.values().any(|it| it.peak >= HAND_OVER_PERCENT)
     }
@@ -56,16 +62,18 @@ impl Levels {
         own >= SHORT_PERCENT && self.0.values().any(|it| is_much_fuller(own, it.now))
     }
 
-    /// Whether a leader should hand over to this node.
+    /// Whether `node` is so much emptier than a nearly full `leader` that it should take over.
     pub(super) fn relieves(&self, node: u64, leader: u64) -> bool {
         let own = self.of(leader).now;
         own >= HAND_OVER_PERCENT && is_much_fuller(own, self.of(node).now)
     }
 
-    /// Whether the leader's state is too large for a follower. One that `is_needed` for the majority gets it unless it
-    /// would certainly die of it, which one that keeps up has not.
+    /// Whether the leader's state is too large for the memory of the follower `node`. A follower that `is_needed` for
+    /// the majority counts as too small only if it would certainly run out of memory. One that keeps up has shown that
+    /// it does not.
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
         let (Level { now, peak, held }, own) = (self.of(node), self.of(leader).peak);
+        // A follower keeps up if the level that it reports is near the peak, or near the level of the current state.
         let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= 10 + now / 4;
         is_much_fuller(peak, own)
             && if is_needed {
@@ -75,7 +83,8 @@ impl Levels {
             }
     }
 
-    /// The level by which a group refuses sends: that of the emptiest majority of the nodes that respond, or of the leader.
+    /// The level by which a group refuses sends: that of the fullest node in the emptiest responding majority, or the
+    /// leader's if that is higher.
     pub(crate) fn of_group(
         &self,
         leader: Option<u64>,
@@ -109,7 +118,7 @@ pub(crate) struct Thresholds {
 }
 
 impl Thresholds {
-    /// From the bytes of each queue and FIFO topic of a node.
+    /// Computes the thresholds from the `sizes`, in bytes, of all queues and FIFO topics of a node.
     pub(crate) fn new(sizes: impl Iterator<Item = u64> + Clone, capacity_bytes: u64) -> Thresholds {
         let largest_bytes = sizes.clone().max().unwrap_or(0);
         let small = sizes.filter(|bytes| *bytes < largest_bytes * SMALL_PERCENT / 100);
@@ -119,7 +128,8 @@ impl Thresholds {
         }
     }
 
-    /// The bytes from which on a queue takes no messages, if any is refused. With 0, even empty queues are refused.
+    /// The size in bytes from which a queue is refused at this level, or `None` if none is. With 0, even empty queues
+    /// are refused.
     pub(crate) fn refused_from(self, level: u64) -> Option<u64> {
         let percent_of_largest = match level {
             ..REFUSAL_PERCENT => return None,

@@ -18,20 +18,22 @@ use crate::memory_budget::MemoryBudget;
 
 /// How long a send waits.
 const WAIT: Duration = Duration::from_secs(1);
-/// A queue counts as being consumed for so long after a receive.
+/// How long after a receive a queue counts as being consumed.
 const CONSUMED_MILLIS: u64 = 60_000;
-/// The memory of a waiting request beside its messages.
+/// The memory of a waiting request beside its messages, in bytes.
 const REQUEST_BYTES: usize = 2 << 10;
 
-/// Whether a queue is being consumed. Only a leader knows of the `last_receive`, and a new one goes by the messages in
-/// flight. If it took every queue for consumed, producers could use up the room before the first worker has started.
+/// Whether a queue is being consumed. Only a leader knows the time of the `last_receive`, so a new one goes by the
+/// messages in flight. If it assumed that every queue is consumed, producers could use up the memory before the first
+/// worker has started.
 pub(crate) fn is_consumed(
     state: &State,
     queue: &QueueKey,
     last_receive: Option<Millis>,
     now: Millis,
 ) -> bool {
-    // The worker of an HTTP endpoint sends nothing.
+    // An outbox is the hidden queue of an HTTP subscription. Its consumer sends no messages, so refusing loses
+    // nothing.
     !queue.is_outbox()
         && (last_receive.is_some_and(|at| now.millis_since(at) < CONSUMED_MILLIS)
             || state
@@ -60,7 +62,7 @@ impl Slowdown {
         }
     }
 
-    /// Lets a send or publish wait. Returns `false` at once if too much is waiting already.
+    /// Delays a send or publish, and returns `true`. Returns `false` at once if too many bytes are waiting already.
     pub(crate) async fn wait(&self, command: &Command) -> bool {
         let bytes: usize = match command {
             Command::SendMessages { messages, .. } => {
