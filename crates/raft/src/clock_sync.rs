@@ -133,7 +133,7 @@ impl ClockSync {
                 let is_slow = |since: Instant| since.elapsed() > SLOW_AFTER;
                 is_majority || (led_since.is_some_and(is_slow) && self.is_followed())
             };
-            if let Some(time) = known(&samples) {
+            if let Some(time) = earliest_queue_time(&samples) {
                 return self.time.settle(term, time);
             }
             if leads
@@ -158,7 +158,7 @@ impl ClockSync {
     /// learns of a corrected time before its entry is committed, so no later leader can use that time without the
     /// entry.
     async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
-        let (by_walls, began) = (agreed(samples), Instant::now());
+        let (by_walls, began) = (median_wall_clock(samples), Instant::now());
         let is_far_behind = |time| by_walls.millis_since(time) > millis(MAX_CLOCK_OFFSET);
         let lagging = with_noted_lag(samples).map_or(by_walls, |it| it.min(by_walls));
         if !is_far_behind(lagging) {
@@ -349,13 +349,13 @@ struct ClockSample {
 
 /// The queue time, if any node knows it. If they differ, the earliest one counts: a time that is too early is corrected
 /// by the next entry.
-fn known(samples: &[ClockSample]) -> Option<Millis> {
+fn earliest_queue_time(samples: &[ClockSample]) -> Option<Millis> {
     samples.iter().filter_map(|heard| heard.reply.queues).min()
 }
 
 /// The median of the nodes' wall clocks. It is exact only to the round trips of the answers. Within that range, this
 /// node's own clock (the last sample) is used.
-fn agreed(samples: &[ClockSample]) -> Millis {
+fn median_wall_clock(samples: &[ClockSample]) -> Millis {
     let earliest = median(samples.iter().map(|heard| heard.reply.wall));
     let latest = median(
         samples
@@ -418,7 +418,11 @@ mod tests {
             (&[100], 100),
             (&[500, 100, 101, 102], 102),
         ] {
-            assert_eq!(agreed(&walls(samples)), Millis(time), "{samples:?}");
+            assert_eq!(
+                median_wall_clock(&walls(samples)),
+                Millis(time),
+                "{samples:?}"
+            );
         }
     }
 
@@ -443,14 +447,14 @@ mod tests {
 
     #[test]
     fn network_latency_does_not_skew_the_time_agreed_from_synchronized_clocks() {
-        assert_eq!(agreed(&walls(&[93, 95, 100])), Millis(100));
+        assert_eq!(median_wall_clock(&walls(&[93, 95, 100])), Millis(100));
     }
 
     #[test]
     fn cluster_time_known_to_a_peer_takes_precedence_over_wall_clocks() {
         let mut samples = walls(&[500, 501, 502]);
-        assert_eq!(known(&samples), None);
+        assert_eq!(earliest_queue_time(&samples), None);
         samples[1].reply.queues = Some(Millis(100));
-        assert_eq!(known(&samples), Some(Millis(100)));
+        assert_eq!(earliest_queue_time(&samples), Some(Millis(100)));
     }
 }

@@ -71,7 +71,7 @@ pub(crate) async fn run(
         // While space is short, purge all that the snapshots cover. The latest entries of many groups can keep all
         // segments, and no segment fills up while sends are refused. Also, a follower that is paused for its memory
         // must get a snapshot, because the log leads through the state that was too large.
-        if lacks_space.load(Relaxed) && last_release.elapsed() >= PAUSE {
+        if lacks_space.load(Relaxed) && last_release.elapsed() >= ROUND_INTERVAL {
             last_release = Instant::now();
             for group in &groups {
                 group.release_log().await;
@@ -89,7 +89,7 @@ pub(crate) async fn run(
             content_bytes += applied::read(&group.applied, State::content_bytes);
             lacks_members |= group.lacks_members();
         }
-        let is_owed = rounds_owed > 0 && since_last.time >= PAUSE;
+        let is_owed = rounds_owed > 0 && since_last.time >= ROUND_INTERVAL;
         let frees_space = deleted_bodies.is_round_due(since_last, content_bytes, log_bytes);
         if is_due(since_last, log_bytes) || lacks_members || is_owed || frees_space {
             deleted_bodies.begin_round(content_bytes);
@@ -98,7 +98,7 @@ pub(crate) async fn run(
             for group in &mut groups {
                 let is_quiet = group.applied_bytes.now() - group.bytes_at_last < log_bytes;
                 if !(is_injected(Bug::IdleGroupKeepsTheLog) && is_quiet) {
-                    group.take_turn(&wal).await;
+                    group.run_round(&wal).await;
                 }
             }
         }
@@ -137,12 +137,12 @@ impl Scheduled {
         let revision = applied::read(applied, revision);
         self.members
             .update(revision, || applied::applied_index(applied));
-        self.members.lack(snapshot)
+        self.members.are_missing_in(snapshot)
     }
 
     /// This group's part of a round: purges old entries, and takes a snapshot or compacts again. Errors mean that Raft
     /// has ended, which is reported elsewhere.
-    async fn take_turn(&mut self, wal: &Wal) {
+    async fn run_round(&mut self, wal: &Wal) {
         self.bytes_at_last = self.applied_bytes.now();
         self.messages_at_last = applied::read(&self.applied, State::messages);
         let snapshot = self.snapshot_index();
@@ -220,7 +220,7 @@ impl MembersSeen {
         }
     }
 
-    fn lack(&self, snapshot: Option<u64>) -> bool {
+    fn are_missing_in(&self, snapshot: Option<u64>) -> bool {
         self.at.is_some() && snapshot < self.at
     }
 }
@@ -230,10 +230,10 @@ const SNAPSHOT_MESSAGE_BYTES: u64 = 65;
 /// A snapshot is taken because of deletes only if the last one had at least this many messages.
 const MANY_MESSAGES: u64 = 10_000;
 
-/// The usual least time between two rounds. Sooner than that, the log must have grown by `MAX_IN_A_PAUSE` times the
+/// The usual least time between two rounds. Sooner than that, the log must have grown by `EARLY_ROUND_FACTOR` times the
 /// configured size. Snapshots half a second apart would cost 5 % of the throughput.
-const PAUSE: Duration = Duration::from_secs(2);
-const MAX_IN_A_PAUSE: u64 = 4;
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+const EARLY_ROUND_FACTOR: u64 = 4;
 
 /// The changes of all groups since the last round.
 #[derive(Clone, Copy, Debug, Default)]
@@ -254,10 +254,10 @@ fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
         messages_now,
         time,
     } = since_last;
-    let enough = if time >= PAUSE {
+    let enough = if time >= ROUND_INTERVAL {
         log_bytes
     } else {
-        MAX_IN_A_PAUSE * log_bytes
+        EARLY_ROUND_FACTOR * log_bytes
     };
     let has_grown = applied_bytes >= enough.max(2 * messages_now * SNAPSHOT_MESSAGE_BYTES);
     let has_drained = messages_before >= MANY_MESSAGES && messages_now < messages_before / 2;
@@ -291,7 +291,7 @@ impl DeletedBodies {
         let before = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
         let is_calm =
             since_last.applied_bytes.saturating_sub(before) <= log_bytes / SLOW_GROWTH_DIVISOR;
-        let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= PAUSE;
+        let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= ROUND_INTERVAL;
         self.rounds_owed -= u8::from(is_due);
         is_due
     }
@@ -320,12 +320,12 @@ mod tests {
 
     #[test]
     fn snapshots_are_due_by_log_growth_or_deleted_messages() {
-        assert!(!after(PAUSE, LOG - 1, 0, 0));
-        assert!(after(PAUSE, LOG, 0, 0));
-        assert!(!after(PAUSE, 9 * LOG, 5_000_000, 5_000_000));
-        assert!(after(PAUSE, 10 * LOG, 5_000_000, 5_000_000));
-        assert!(after(PAUSE, 1, 10_000, 4_999));
-        assert!(!after(PAUSE, 1, 9_999, 0));
+        assert!(!after(ROUND_INTERVAL, LOG - 1, 0, 0));
+        assert!(after(ROUND_INTERVAL, LOG, 0, 0));
+        assert!(!after(ROUND_INTERVAL, 9 * LOG, 5_000_000, 5_000_000));
+        assert!(after(ROUND_INTERVAL, 10 * LOG, 5_000_000, 5_000_000));
+        assert!(after(ROUND_INTERVAL, 1, 10_000, 4_999));
+        assert!(!after(ROUND_INTERVAL, 1, 9_999, 0));
     }
 
     /// The rounds after a backlog has shrunk to these messages and bytes, while the log grows this much at each check.
@@ -334,7 +334,7 @@ mod tests {
         deleted.begin_round(peak);
         let mut since_last = SinceLast {
             messages_now,
-            time: PAUSE,
+            time: ROUND_INTERVAL,
             ..SinceLast::default()
         };
         let is_due = |_: &u32| {
@@ -362,16 +362,16 @@ mod tests {
     fn membership_change_triggers_a_snapshot() {
         let mut members = MembersSeen::begin(0);
         members.update(INITIAL_REVISION, || Some(5));
-        assert!(!members.lack(None));
+        assert!(!members.are_missing_in(None));
         members.update(2, || Some(9));
-        assert!(members.lack(None) && members.lack(Some(8)));
+        assert!(members.are_missing_in(None) && members.are_missing_in(Some(8)));
         members.update(2, || Some(20));
-        assert!(!members.lack(Some(9)));
+        assert!(!members.are_missing_in(Some(9)));
     }
 
     #[test]
     fn a_fast_growing_log_delays_snapshots_up_to_a_limit() {
-        let soon = PAUSE / 2;
+        let soon = ROUND_INTERVAL / 2;
         assert!(!after(soon, 4 * LOG - 1, 0, 0));
         assert!(after(soon, 4 * LOG, 0, 0));
         assert!(after(soon, 1, 10_000, 4_999), "what is gone takes room");

@@ -53,10 +53,10 @@ pub enum SourceError {
 /// reply would be taken for that of the next call.
 pub struct BackupSource {
     node: NodeId,
-    way: Way,
+    location: Location,
 }
 
-enum Way {
+enum Location {
     Here(Box<Capture>),
     Peer(StreamSender, StreamReceiver),
 }
@@ -70,10 +70,10 @@ impl fmt::Debug for BackupSource {
 impl BackupSource {
     /// Reads from a replica on this node.
     pub fn here(group: &Group) -> BackupSource {
-        let way = Way::Here(Box::new(Capture::new(group.service().backups.clone())));
+        let location = Location::Here(Box::new(Capture::new(group.service().backups.clone())));
         BackupSource {
             node: group.me(),
-            way,
+            location,
         }
     }
 
@@ -82,7 +82,7 @@ impl BackupSource {
         let (sender, receiver) = peers.open(node, Service::Backup, group)?;
         Ok(BackupSource {
             node,
-            way: Way::Peer(sender, receiver),
+            location: Location::Peer(sender, receiver),
         })
     }
 
@@ -104,14 +104,14 @@ impl BackupSource {
     }
 
     async fn order(&mut self, order: Order) -> Result<Bytes, RpcError> {
-        match &mut self.way {
-            Way::Here(capture) => {
+        match &mut self.location {
+            Location::Here(capture) => {
                 let reply = capture.carry_out(order).await;
                 reply
                     .map(Bytes::from)
                     .map_err(|why| RpcError::Refused(self.node, why))
             }
-            Way::Peer(sender, receiver) => {
+            Location::Peer(sender, receiver) => {
                 sender.send(codec::encode(&order).into()).await?;
                 receiver.next().await?.ok_or(RpcError::OutOfTurn(self.node))
             }

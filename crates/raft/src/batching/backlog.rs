@@ -21,7 +21,7 @@ use zonemq_queue::command::{Command, CommandError};
 use zonemq_queue::ids::{GroupId, QueueKey, TopicKey};
 
 use super::batch::WaitingRequest;
-use super::capacity::{Throughput, WINDOW_TTL, Window};
+use super::capacity::{Throughput, WINDOW_REFRESH, Window};
 use super::size::Size;
 
 /// A send whose flow already has waiting requests is admitted if it is expected to commit within this many tenths of
@@ -34,6 +34,8 @@ const TENTHS_TO_STAY: u32 = 6;
 const WEIGHT_OF_OTHERS: u64 = 32;
 /// The request timeout divided by this number is the shortest period over which the throughput is measured.
 const PERIODS_PER_TIMEOUT: u32 = 25;
+/// While no request waits, a measured rate stays valid for the request timeout divided by this number.
+const RATE_TTL_DIVISOR: u32 = 2;
 
 /// A class of requests that gets its own share of the work. Requests of one flow keep their order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,7 +121,7 @@ impl Backlog {
     pub(crate) fn push(&mut self, request: WaitingRequest, was_executed: bool) {
         let now = Instant::now();
         // Forget an old rate. The window has shrunk meanwhile, so the first commits would measure the window again.
-        if self.is_empty() && now - self.served > WINDOW_TTL / 2 {
+        if self.is_empty() && now - self.served > WINDOW_REFRESH {
             self.throughput = Throughput::default();
         }
         // Commits trigger reviews too. But while nothing commits, only this review removes abandoned requests.
@@ -178,7 +180,9 @@ impl Backlog {
     pub(crate) fn entry_ended(&mut self, work: Option<usize>, commit_time: Duration) {
         self.commit_time = commit_time;
         match work {
-            Some(_) if self.is_empty() => self.throughput.interrupt(self.request_timeout / 2),
+            Some(_) if self.is_empty() => self
+                .throughput
+                .interrupt(self.request_timeout / RATE_TTL_DIVISOR),
             None => self.throughput = Throughput::default(),
             Some(work) => {
                 let now = Instant::now();
@@ -230,7 +234,7 @@ impl Backlog {
 
     /// Whether a send that has `waited` is within a tenth of the timeout of its limit. New requests may not overtake
     /// such a send, because they could otherwise delay it for ever.
-    fn is_due(&self, waited: Duration) -> bool {
+    fn is_near_limit(&self, waited: Duration) -> bool {
         let tenth = self.request_timeout / 10;
         self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1)
             && self.throughput.work_in(tenth).is_some()
@@ -245,7 +249,7 @@ impl Backlog {
             if queued.may_be_refused && self.size.work() > allowed {
                 refuse(queued.request);
             } else if !queued.request.is_abandoned() {
-                if queued.may_be_refused && self.is_due(now - queued.since) {
+                if queued.may_be_refused && self.is_near_limit(now - queued.since) {
                     self.virtual_time = self.virtual_time.max(place.0);
                 }
                 self.size += queued.request.size;

@@ -45,6 +45,10 @@ const PIPELINE_ENTRIES: usize = 16;
 const PIPELINE_BYTES: usize = ENTRIES_IN_FLIGHT * *FULL_BYTES.end();
 /// A queue with this many visible messages keeps all its consumers busy for a while, even if nothing more is sent.
 const LONG_QUEUE_MESSAGES: u64 = 500;
+/// Unless round trips dominate, no entry is added while the entries in flight make this many copies.
+const MAX_COPIES_IN_FLIGHT: usize = 2 * FULL_COPIES;
+/// Each commit has a weight of one in this many in the moving average of commit times, as in TCP's smoothed round trip.
+const COMMIT_TIME_SMOOTHING: u32 = 8;
 
 /// Why a proposal got no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -224,7 +228,7 @@ fn consumes(request: &Request) -> bool {
 struct Ended {
     size: Size,
     /// The size of all entries in flight when this entry was proposed, including itself.
-    among: Size,
+    total_in_flight: Size,
     proposed: Instant,
     at: Instant,
     is_committed: bool,
@@ -289,9 +293,10 @@ impl InFlight {
     /// module's documentation has the rules.
     pub(crate) fn has_room_for(&self, next: Size, round_trip: Duration) -> bool {
         let (entries, requests) = (self.entries.len(), next.requests);
+        let outnumbers_by_half = 2 * requests >= 3 * self.size.requests;
         let is_worth_an_entry = entries < ENTRIES_IN_FLIGHT
-            && self.size.copies < 2 * FULL_COPIES
-            && (self.is_full(next) || 2 * requests >= 3 * self.size.requests);
+            && self.size.copies < MAX_COPIES_IN_FLIGHT
+            && (self.is_full(next) || outnumbers_by_half);
         let fits_pipeline = self.commit_time < round_trip * ROUND_TRIPS_PER_COMMIT
             && self.size.bytes < PIPELINE_BYTES
             && (entries < PIPELINE_ENTRIES || requests * PIPELINE_ENTRIES >= self.size.requests);
@@ -309,12 +314,12 @@ impl InFlight {
     ) {
         let proposed = Instant::now();
         self.size += size;
-        let among = self.size;
+        let total_in_flight = self.size;
         self.entries.spawn(async move {
             let is_committed = answered.await;
             Ended {
                 size,
-                among,
+                total_in_flight,
                 proposed,
                 at: Instant::now(),
                 is_committed,
@@ -326,14 +331,19 @@ impl InFlight {
     pub(crate) async fn completed(&mut self) -> Option<Completed> {
         match self.entries.join_next().await? {
             Ok(entry) => {
-                let (took, among) = (entry.at - entry.proposed, entry.among);
-                self.commit_time = (self.commit_time * 7 + took) / 8;
+                let (took, total_in_flight) = (entry.at - entry.proposed, entry.total_in_flight);
+                self.commit_time =
+                    (self.commit_time * (COMMIT_TIME_SMOOTHING - 1) + took) / COMMIT_TIME_SMOOTHING;
                 self.size -= entry.size;
                 if entry.is_committed {
-                    self.window
-                        .committed(entry.at, took, among.work(), among.requests == 1);
-                    if among == entry.size {
-                        self.window.committed_alone(took, among.work());
+                    self.window.committed(
+                        entry.at,
+                        took,
+                        total_in_flight.work(),
+                        total_in_flight.requests == 1,
+                    );
+                    if total_in_flight == entry.size {
+                        self.window.committed_alone(took, total_in_flight.work());
                     }
                 }
                 Some(Completed(entry.is_committed.then(|| entry.size.work())))

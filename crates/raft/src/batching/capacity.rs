@@ -14,10 +14,10 @@
 //! grows. And while requests wait without a rate, the window is *probing*: it grows faster, which is the slow start.
 //!
 //! A known limit: a group cannot tell a slow sync, which needs a larger window, from the load of other groups on the
-//! same disk, which needs a smaller one. `Window::target` has one factor for each case. Neither is right for an
-//! overloaded spread queue whose groups share their disks, where sends can time out, though no acknowledged message is
-//! lost. Simpler designs did worse in a small event model: requests timed out in 37 of 40 overloaded runs with etcd's
-//! fixed bounds, and in 27 with `CoDel` and a fixed window.
+//! same disk, which needs a smaller one. `PROBING_CAP_FACTOR` is for the first case, and `STEADY_CAP_FACTOR` for the
+//! second. Neither is right for an overloaded spread queue whose groups share their disks, where sends can time out,
+//! though no acknowledged message is lost. Simpler designs did worse in a small event model: requests timed out in 37
+//! of 40 overloaded runs with etcd's fixed bounds, and in 27 with `CoDel` and a fixed window.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,8 +26,23 @@ use tokio::time::Instant;
 
 /// The smallest and initial window, in bytes of work.
 const MIN_WINDOW: usize = 32 << 10;
-/// The target commit time is this many times the commit time without load, plus a fixed allowance.
-const SLOWDOWN: (u32, Duration) = (3, Duration::from_millis(250));
+/// The target commit time is this many times the commit time without load, plus [`TARGET_ALLOWANCE`].
+const TARGET_SLOWDOWN: u32 = 3;
+/// The fixed part of the target commit time. Without it, the jitter of fast disks would keep the window small.
+const TARGET_ALLOWANCE: Duration = Duration::from_millis(250);
+/// The usual cap of the target, as a share of the request timeout. A request can need several commits.
+const USUAL_CAP: Ratio = Ratio { times: 1, per: 8 };
+/// The cap of the target if all commits are slow, as a share of the request timeout.
+const HIGHEST_CAP: Ratio = Ratio { times: 1, per: 4 };
+/// While probing, the cap rises to this multiple of the commit time without load. An entry that has to wait for a
+/// running sync takes twice as long as the quickest.
+const PROBING_CAP_FACTOR: Ratio = Ratio { times: 5, per: 2 };
+/// Otherwise, the cap rises to this multiple of the quickest recent commit. With a larger factor, groups that share a
+/// disk would keep raising each other's targets.
+const STEADY_CAP_FACTOR: Ratio = Ratio { times: 4, per: 3 };
+/// While probing, a commit with up to this much work in flight counts as one without load. An entry that fills the
+/// smallest window exceeds it by a part of a request.
+const PROBING_UNLOADED_WORK: usize = 2 * MIN_WINDOW;
 /// The window grows to at most this many times the work in flight: a small entry's commit says little about large ones.
 const MAX_GROWTH: usize = 8;
 /// The slowest of this many recent commits decides how far the window grows. A single commit can mislead: an entry that
@@ -35,13 +50,43 @@ const MAX_GROWTH: usize = 8;
 const RECENT_COMMITS: usize = 8;
 /// How long a window stays valid without a commit that confirms it. After that, the disks may have become too slow for
 /// it.
-pub(super) const WINDOW_TTL: Duration = Duration::from_secs(2);
+const WINDOW_TTL: Duration = Duration::from_secs(2);
 /// The number of periods over which the throughput is averaged. One period is not enough, because it may contain a
 /// stall.
 const PERIODS: std::ops::RangeInclusive<usize> = 2..=4;
+/// After this time without a confirmation, the next commit may shrink the window even if it meets the target. It is half
+/// of [`WINDOW_TTL`], so that a window in use is confirmed before it expires.
+pub(super) const WINDOW_REFRESH: Duration = Duration::from_secs(1);
+
+/// A factor that is a fraction: `times / per`.
+#[derive(Clone, Copy)]
+struct Ratio {
+    times: u32,
+    per: u32,
+}
+
+impl Ratio {
+    fn of(self, time: Duration) -> Duration {
+        time * self.times / self.per
+    }
+}
+
+/// The commit of an entry that had no other entry ahead of it.
+#[derive(Clone, Copy, Debug, Default)]
+struct LoneCommit {
+    work: usize,
+    took: Duration,
+}
+
+impl LoneCommit {
+    /// Whether `work` is at least half as much again. A smaller difference says too little about the cost of more work.
+    fn is_much_smaller_than(self, work: usize) -> bool {
+        3 * self.work <= 2 * work
+    }
+}
 
 /// The work that is done in `time`, if `work` has taken `took`.
-fn scaled(work: usize, took: Duration, time: Duration) -> usize {
+fn extrapolate(work: usize, took: Duration, time: Duration) -> usize {
     let scaled = work as u128 * time.as_micros() / took.as_micros().max(1);
     usize::try_from(scaled).unwrap_or(usize::MAX)
 }
@@ -59,8 +104,7 @@ pub(crate) struct Window {
     request_timeout: Duration,
     /// The durations of the latest commits, newest first.
     recent: [Duration; RECENT_COMMITS],
-    /// The last entry that had no other entry ahead of it: its work, and the duration of its commit.
-    last_alone: Option<(usize, Duration)>,
+    last_alone: Option<LoneCommit>,
     /// How much of the window was in use when the last committed entry was proposed. 0 if that commit missed the
     /// target, because then the cluster was the limit, and not the window.
     used: usize,
@@ -90,10 +134,13 @@ impl Window {
     /// Adjusts the window after a commit that `took` this long. `work` was in flight when the entry was proposed,
     /// including its own. `is_single` means that all this work was one request.
     pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
-        // A commit counts as one without load if little was in flight. While probing, that includes an entry that
-        // fills the smallest window, and so exceeds it by a part of a request.
-        let small = MIN_WINDOW * if self.is_probing { 2 } else { 1 };
-        if is_single || work <= small || took < self.base_time {
+        // A commit counts as one without load if little was in flight.
+        let unloaded = if self.is_probing {
+            PROBING_UNLOADED_WORK
+        } else {
+            MIN_WINDOW
+        };
+        if is_single || work <= unloaded || took < self.base_time {
             self.base_time = took;
         }
         if self.is_probing {
@@ -108,16 +155,16 @@ impl Window {
         } else {
             work.min(self.work)
         };
-        let fits = |took| {
-            scaled(work, took, target)
+        let window_for = |took| {
+            extrapolate(work, took, target)
                 .min(work * MAX_GROWTH)
                 .max(MIN_WINDOW)
         };
-        let certain = fits(self.recent.into_iter().fold(took, Duration::max));
-        if certain >= self.work {
-            (self.work, self.confirmed) = (certain, now);
-        } else if took > target || (!self.is_probing && now - self.confirmed > WINDOW_TTL / 2) {
-            (self.work, self.confirmed) = (fits(took).min(self.work), now);
+        let by_slowest = window_for(self.recent.into_iter().fold(took, Duration::max));
+        if by_slowest >= self.work {
+            (self.work, self.confirmed) = (by_slowest, now);
+        } else if took > target || (!self.is_probing && now - self.confirmed > WINDOW_REFRESH) {
+            (self.work, self.confirmed) = (window_for(took).min(self.work), now);
         }
     }
 
@@ -126,16 +173,16 @@ impl Window {
     pub(crate) fn committed_alone(&mut self, took: Duration, work: usize) {
         let smaller = self
             .last_alone
-            .replace((work, took))
-            .filter(|it| 3 * it.0 <= 2 * work);
+            .replace(LoneCommit { work, took })
+            .filter(|it| it.is_much_smaller_than(work));
         if self.is_probing
             && let Some(left) = self.target().checked_sub(took)
         {
-            let (less, sooner) = smaller.unwrap_or_default();
+            let smaller = smaller.unwrap_or_default();
             // Extrapolate how much more work fits into the time that is left. If the smaller entry was the slower one,
             // other groups use the disks, and the difference is the uncertainty of the times.
-            let more =
-                scaled(work - less, took.abs_diff(sooner), left).max(scaled(work, took, left));
+            let more = extrapolate(work - smaller.work, took.abs_diff(smaller.took), left)
+                .max(extrapolate(work, took, left));
             self.work = self
                 .work
                 .max(work.saturating_add(more).min(work * MAX_GROWTH));
@@ -148,15 +195,16 @@ impl Window {
     /// slow.
     fn target(&self) -> Duration {
         let allowed = if self.is_probing {
-            // An entry that has to wait for a running sync takes twice as long as the quickest. The recent commits may
-            // be from before the disks became slow.
-            self.base_time * 5 / 2
+            // The recent commits are not used, because they may be from before the disks became slow.
+            PROBING_CAP_FACTOR.of(self.base_time)
         } else {
-            // With a larger factor, groups that share a disk would keep raising each other's targets.
-            self.recent.into_iter().fold(self.base_time, Duration::min) * 4 / 3
+            STEADY_CAP_FACTOR.of(self.recent.into_iter().fold(self.base_time, Duration::min))
         };
-        let longest = allowed.clamp(self.request_timeout / 8, self.request_timeout / 4);
-        (self.base_time * SLOWDOWN.0 + SLOWDOWN.1).min(longest)
+        let cap = allowed.clamp(
+            USUAL_CAP.of(self.request_timeout),
+            HIGHEST_CAP.of(self.request_timeout),
+        );
+        (self.base_time * TARGET_SLOWDOWN + TARGET_ALLOWANCE).min(cap)
     }
 
     /// Resets the window to its minimum after an idle time, or if a commit is overdue: the disks may have become slow.
@@ -191,7 +239,8 @@ impl Throughput {
         if self.is_known() {
             return;
         }
-        if window.used > self.in_flight + self.in_flight / 2 {
+        let has_grown_by_half = window.used > self.in_flight + self.in_flight / 2;
+        if has_grown_by_half {
             *self = Throughput {
                 in_flight: window.used,
                 ..Throughput::default()
@@ -237,7 +286,7 @@ impl Throughput {
         let each = self
             .periods
             .iter()
-            .map(|(work, took)| scaled(*work, *took, time) / count);
+            .map(|(work, took)| extrapolate(*work, *took, time) / count);
         self.is_known().then(|| each.sum())
     }
 }

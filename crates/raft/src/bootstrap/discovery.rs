@@ -27,8 +27,9 @@ use crate::types::{LogId, NodeId};
 
 /// How long to wait for a peer to take part in a bootstrap. After that, the attempt is repeated.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The first and the longest pause between two rounds of questions. Each pause is twice as long as the one before it.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
+/// The first pause between two rounds of questions. Each further pause is twice as long, up to [`LONGEST_PAUSE`].
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// How long a node waits before it logs what it is waiting for. The interval doubles after each message.
 const LOG_AFTER: Duration = Duration::from_secs(5);
 
@@ -87,12 +88,12 @@ impl Discovery {
     pub(crate) async fn run(self) {
         let guard = &self.elections.guard;
         loop {
-            guard.until_others_know(false).await;
+            guard.until_loss_is_known(false).await;
             tokio::select! {
                 biased;
                 // The search is over if another node has bootstrapped the cluster, or an operator has ordered a
                 // recovery.
-                () = guard.until_others_know(true) => {}
+                () = guard.until_loss_is_known(true) => {}
                 found = self.search() => if let Err(error) = found {
                     // The node stops because of this failure.
                     tracing::error!(%error, "the note about this node's log cannot be written");
@@ -103,7 +104,7 @@ impl Discovery {
     }
 
     async fn search(&self) -> Result<(), WalFailed> {
-        let [mut pause, longest_pause] = PAUSES;
+        let mut pause = FIRST_PAUSE;
         let mut log_after = LOG_AFTER;
         let mut log_at = Instant::now() + log_after;
         let is_empty = self.elections.guard.completeness() == Completeness::Empty;
@@ -122,7 +123,7 @@ impl Discovery {
             .unwrap_or(self.cluster_id);
         loop {
             let answers = self.ask().await;
-            let next = next(self.me, bootstrap, cluster_id, &answers);
+            let next = next_step(self.me, bootstrap, cluster_id, &answers);
             if let (Next::CatchUp(_), Some(source)) = (next, source_among(&answers)) {
                 self.own_cluster_id().adopt(source);
             }
@@ -161,7 +162,7 @@ impl Discovery {
                 self.log_waiting(&answers, is_empty);
             }
             sleep(pause).await;
-            pause = longest_pause.min(pause * 2);
+            pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
 
@@ -284,7 +285,7 @@ fn source_among(answers: &Answers) -> Option<NodeId> {
         .map(|(node, _)| *node)
 }
 
-fn next(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> Next {
+fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> Next {
     let led = answers.values().flatten().find_map(|held| match held {
         DataStatus::LeaderLog(last) => Some(*last),
         _ => None,
@@ -298,7 +299,7 @@ fn next(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -
     if is_one_of_two && let Some((_, Some(DataStatus::CompleteLog(last)))) = all.next() {
         return Next::CatchUp(*last);
     }
-    let is_free = |(node, held): (&NodeId, &Option<DataStatus>)| match held {
+    let allows_bootstrap = |(node, held): (&NodeId, &Option<DataStatus>)| match held {
         // If two nodes were started with `--bootstrap`, the one with the lower id does it.
         Some(DataStatus::Empty { bootstraps }) => !bootstraps || *node > me,
         Some(DataStatus::Bootstrapped(theirs)) => *theirs == cluster_id,
@@ -310,7 +311,7 @@ fn next(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -
         )
         | None => false,
     };
-    if bootstrap && answers.iter().all(is_free) {
+    if bootstrap && answers.iter().all(allows_bootstrap) {
         Next::Bootstrap
     } else {
         Next::Wait
@@ -331,7 +332,7 @@ mod tests {
 
     /// What node 2 does if it was started with `--bootstrap`.
     fn next_of_bootstrap_node<const N: usize>(others: [(NodeId, Option<DataStatus>); N]) -> Next {
-        next(2, true, MINE, &BTreeMap::from(others))
+        next_step(2, true, MINE, &BTreeMap::from(others))
     }
 
     #[test]
@@ -353,7 +354,7 @@ mod tests {
             assert_eq!(next_of_bootstrap_node(others), Next::Wait);
         }
         let others = BTreeMap::from([(1, NOTHING), (3, NOTHING)]);
-        assert_eq!(next(2, false, MINE, &others), Next::Wait);
+        assert_eq!(next_step(2, false, MINE, &others), Next::Wait);
     }
 
     #[test]

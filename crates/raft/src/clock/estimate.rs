@@ -12,10 +12,10 @@
 use std::time::Duration;
 
 /// The wall clock slews the queue time by at most one part in this: 1 ms per second, 86 s per day.
-const SLEW: u32 = 1_000;
+const SLEW_DIVISOR: u32 = 1_000;
 /// The most time since the last stamp that counts for slewing. So a wall clock that is wrong for a moment moves the
 /// queue time by at most 10 ms, even after a quiet night.
-const MAX_PULL: Duration = Duration::from_secs(10);
+const MAX_SLEW_INTERVAL: Duration = Duration::from_secs(10);
 /// The most by which the estimate goes back at the first stamp of a new leader. That leader may have applied entries
 /// late, and then starts behind its predecessor.
 const HANDOVER: Duration = Duration::from_secs(4);
@@ -50,8 +50,8 @@ impl Estimate {
     /// Slews towards the wall clock, and returns the stamp.
     pub(super) fn stamp(&mut self, elapsed: Duration, wall: Duration) -> Duration {
         let now = self.at(elapsed);
-        let pull = now.saturating_sub(self.latest).min(MAX_PULL) / SLEW;
-        self.latest = wall.clamp(now.saturating_sub(pull), now.saturating_add(pull));
+        let max_slew = now.saturating_sub(self.latest).min(MAX_SLEW_INTERVAL) / SLEW_DIVISOR;
+        self.latest = wall.clamp(now.saturating_sub(max_slew), now.saturating_add(max_slew));
         self.set(self.latest, elapsed);
         self.latest
     }
@@ -70,7 +70,7 @@ impl Estimate {
         let back = if is_next_leader {
             HANDOVER
         } else {
-            stamp.saturating_sub(self.latest) / SLEW
+            stamp.saturating_sub(self.latest) / SLEW_DIVISOR
         };
         // Overwrite `latest` even if it is later: stamps that this node gave in an earlier term may have reached no
         // log.
@@ -146,7 +146,10 @@ pub(super) mod tests {
             let hidden_at = leader.stamp(seconds(2), before);
             let visible_at = leader.stamp(seconds(32), after);
             let took = span(hidden_at, visible_at);
-            assert!(took.abs_diff(seconds(30)) <= seconds(30) / SLEW, "{took:?}");
+            assert!(
+                took.abs_diff(seconds(30)) <= seconds(30) / SLEW_DIVISOR,
+                "{took:?}"
+            );
         }
     }
 
@@ -177,7 +180,7 @@ pub(super) mod tests {
     fn clock_correction_does_not_accumulate_during_long_pauses() {
         let mut leader = settled_at(Duration::ZERO);
         let stamp = leader.stamp(DAY, EPOCH + 6 * DAY);
-        assert_eq!(stamp, EPOCH + DAY + MAX_PULL / SLEW);
+        assert_eq!(stamp, EPOCH + DAY + MAX_SLEW_INTERVAL / SLEW_DIVISOR);
     }
 
     #[test]
@@ -307,6 +310,6 @@ pub(super) mod tests {
         let one = estimate.stamp(seconds(3), EPOCH + seconds(3));
         let other = estimate.stamp(seconds(33), EPOCH + seconds(33));
         assert!(one >= ahead + seconds(1));
-        assert!(span(one, other).abs_diff(seconds(30)) <= MAX_PULL / SLEW);
+        assert!(span(one, other).abs_diff(seconds(30)) <= MAX_SLEW_INTERVAL / SLEW_DIVISOR);
     }
 }

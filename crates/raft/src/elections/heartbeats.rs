@@ -31,7 +31,7 @@ impl Elections {
         self,
         mut leadership: watch::Receiver<Leadership>,
         applied: Applied,
-        of_node: NodeHeartbeats,
+        node_heartbeats: NodeHeartbeats,
     ) {
         let group = self.guard.group;
         self.machine.update(Machine::begin_leading);
@@ -40,7 +40,7 @@ impl Elections {
         let mut stalled = pin!(Fuse::terminated());
         loop {
             if leadership.borrow_and_update().leader != Some(self.membership.me) {
-                of_node.delegate(group, None);
+                node_heartbeats.delegate(group, None);
                 stalled.set(Fuse::terminated());
                 if leadership.changed().await.is_err() {
                     return;
@@ -53,12 +53,12 @@ impl Elections {
                 (last_entry, last_entry_since) = (now_last, Instant::now());
             }
             let is_idle = last_entry_since.elapsed() >= IDLE_AFTER;
-            let delegation = self.delegation(&applied, &of_node, last_sent, is_idle);
+            let delegation = self.delegation(&applied, &node_heartbeats, last_sent, is_idle);
             let next = delegation
                 .as_ref()
-                .map_or_else(|| of_node.next(1), |it| it.between[1]);
+                .map_or_else(|| node_heartbeats.next(1), |it| it.until);
             // Delegate before sending, because the heartbeat tells the followers whether the group is idle.
-            of_node.delegate(group, delegation);
+            node_heartbeats.delegate(group, delegation);
             last_sent = Instant::now();
             if self.decide(|machine, view| machine.sends_heartbeat(view))
                 && self.raft.trigger().heartbeat().await.is_err()
@@ -86,7 +86,7 @@ impl Elections {
     fn delegation(
         &self,
         applied: &Applied,
-        of_node: &NodeHeartbeats,
+        node_heartbeats: &NodeHeartbeats,
         last_sent: Instant,
         is_idle: bool,
     ) -> Option<Delegation> {
@@ -106,7 +106,8 @@ impl Elections {
             vote: metrics.vote,
             followers,
             is_idle,
-            between: [Instant::now(), of_node.next(OWN_HEARTBEAT_ONE_IN)],
+            since: Instant::now(),
+            until: node_heartbeats.next(OWN_HEARTBEAT_ONE_IN),
         })
     }
 

@@ -31,9 +31,10 @@ pub(crate) struct Delegation {
     pub(crate) followers: Vec<NodeId>,
     /// Whether the group has had no entries for a while.
     pub(crate) is_idle: bool,
-    /// The times of the group's last own heartbeat and of its next one. The node sends only in between, so a group that
-    /// hangs does not seem alive.
-    pub(crate) between: [Instant; 2],
+    /// When the group sent its last own heartbeat.
+    pub(crate) since: Instant,
+    /// When the group sends its next own heartbeat. The node stops then, so a group that hangs does not seem alive.
+    pub(crate) until: Instant,
 }
 
 /// The heartbeats of one node. Clones share them.
@@ -100,8 +101,7 @@ impl NodeHeartbeats {
     fn due(&self, now: Instant) -> BTreeMap<NodeId, NodeHeartbeat> {
         let mut due: BTreeMap<NodeId, NodeHeartbeat> = BTreeMap::new();
         for (group, delegation) in &*self.delegations.borrow() {
-            let [last, next] = delegation.between;
-            let is_due = !delegation.is_idle && last < now && now < next;
+            let is_due = !delegation.is_idle && delegation.since < now && now < delegation.until;
             for follower in delegation.followers.iter().filter(|_| is_due) {
                 due.entry(*follower)
                     .or_default()
@@ -146,7 +146,8 @@ mod tests {
                 vote,
                 followers,
                 is_idle: group == IDLE,
-                between: [at(0), at(until)],
+                since: at(0),
+                until: at(until),
             };
             heartbeats.delegate(GroupId(group), Some(delegation));
         }

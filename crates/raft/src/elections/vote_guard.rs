@@ -30,7 +30,7 @@ use crate::types::LogId;
 /// Guards the votes of one group on this node. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct VoteGuard {
-    /// The completeness without the latest reports of peers, which [`VoteGuard::seen`] adds.
+    /// The completeness without the latest reports of peers, which [`VoteGuard::with_rollback`] adds.
     completeness: Arc<watch::Sender<Completeness>>,
     disk_times: DiskTimes,
     /// The cluster id in the group's [`Note`] in the log. Also serves as the lock under which notes are written.
@@ -109,11 +109,11 @@ impl VoteGuard {
 
     /// How complete this node's copy of the log is now.
     pub(crate) fn completeness(&self) -> Completeness {
-        self.seen(*self.completeness.borrow())
+        self.with_rollback(*self.completeness.borrow())
     }
 
     /// Adjusts a stored `completeness` by a rollback that a peer has just reported, which must count at once.
-    fn seen(&self, completeness: Completeness) -> Completeness {
+    fn with_rollback(&self, completeness: Completeness) -> Completeness {
         if completeness != Completeness::Empty && self.disk_times.is_rolled_back_for(self.group) {
             Completeness::RolledBack
         } else {
@@ -133,20 +133,21 @@ impl VoteGuard {
             .wait_for(|now| *now != Completeness::Unknown)
             .await;
         // The sender lives as long as `self`.
-        known.map_or(Completeness::Unknown, |known| self.seen(*known))
+        known.map_or(Completeness::Unknown, |known| self.with_rollback(*known))
     }
 
     /// Waits until nothing is missing.
     pub(crate) async fn until_complete(&self) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let complete = completeness.wait_for(|now| self.seen(*now) == Completeness::Complete);
+        let complete =
+            completeness.wait_for(|now| self.with_rollback(*now) == Completeness::Complete);
         let _ = complete.await;
     }
 
     /// With `is_known`, waits until the copy is neither empty nor rolled back. Without, waits until it is one of the
     /// two.
-    pub(crate) async fn until_others_know(&self, is_known: bool) {
+    pub(crate) async fn until_loss_is_known(&self, is_known: bool) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
         let is_lost =
@@ -241,7 +242,7 @@ impl VoteGuard {
                     self.completeness.send_replace(Completeness::RolledBack);
                     step_down(&raft, &log, &repair.membership).await;
                 }
-                is_complete = self.fill(&raft, &repair) => if is_complete {
+                is_complete = self.restore_missing_entries(&raft, &repair) => if is_complete {
                     self.disk_times.until_rolled_back(self.group, is_news).await;
                 } else {
                     return;
@@ -316,7 +317,7 @@ impl VoteGuard {
 
     /// Waits until all missing entries are applied here. An entry of a later term is enough: its leader was elected by
     /// nodes that had all committed entries. Returns `false` if Raft or the log has ended.
-    async fn fill(&self, raft: &Raft, repair: &ContentRepair) -> bool {
+    async fn restore_missing_entries(&self, raft: &Raft, repair: &ContentRepair) -> bool {
         if self.until_applied(raft).await.is_none() {
             return false;
         }

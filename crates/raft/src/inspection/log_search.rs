@@ -67,9 +67,9 @@ impl Group {
         // Entries that are not committed may still be replaced.
         let mut until = self.status().applied_index + 1;
         let oldest = until.saturating_sub(entries).max(first_kept);
-        let mut past = LogSearch::default();
+        let mut search = LogSearch::default();
         let mut bytes = 0;
-        while until > oldest && bytes < MAX_BYTES && past.found.len() < most {
+        while until > oldest && bytes < MAX_BYTES && search.found.len() < most {
             let start = until.saturating_sub(ENTRIES_AT_ONCE).max(oldest);
             let (mut next, mut chunk) = (start, LogSearch::default());
             while next < until {
@@ -81,27 +81,28 @@ impl Group {
                 }
             }
             until = start;
-            chunk.found.append(&mut past.found);
-            past = LogSearch {
+            chunk.found.append(&mut search.found);
+            search = LogSearch {
                 found: chunk.found,
-                since: chunk.since.or(past.since),
+                since: chunk.since.or(search.since),
             };
         }
         // A retried request is in the log twice, but was executed once.
         let mut seen = BTreeSet::new();
-        past.found
+        search
+            .found
             .retain(|sent| seen.insert((sent.request, sent.place_in_request)));
-        let too_many = past.found.len().saturating_sub(most);
-        past.found.drain(..too_many);
-        Ok(past)
+        let too_many = search.found.len().saturating_sub(most);
+        search.found.drain(..too_many);
+        Ok(search)
     }
 }
 
-/// Adds the wanted messages that an entry sends to `past`, and returns the size of the entry.
+/// Adds the wanted messages that an entry sends to `search`, and returns the size of the entry.
 fn collect_matches(
     entry: &LogEntry,
     is_wanted: &impl Fn(MessageId, &mut Content) -> bool,
-    past: &mut LogSearch,
+    search: &mut LogSearch,
 ) -> usize {
     let EntryPayload::Normal(payload) = &entry.payload else {
         return 0;
@@ -110,7 +111,7 @@ fn collect_matches(
         return payload.0.len();
     };
     let at = batch.stamp;
-    past.since.get_or_insert(at);
+    search.since.get_or_insert(at);
     let mut logged = logged.into_iter();
     for request in batch.requests {
         let is_from_channel = matches!(request.command, Command::Deliver(_));
@@ -123,7 +124,7 @@ fn collect_matches(
             if let Some(to) = to
                 && is_wanted(id, &mut content)
             {
-                past.found.push(FoundMessage {
+                search.found.push(FoundMessage {
                     at,
                     to,
                     id,

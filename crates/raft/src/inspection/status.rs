@@ -13,6 +13,9 @@ use crate::role::Role;
 use crate::timing::{HEARTBEAT_INTERVAL, QUORUM_LEASE};
 use crate::types::{LogId, NO_NODE, NodeId};
 
+/// A member counts as unreachable once it has not responded for this many heartbeat intervals.
+const SILENT_HEARTBEATS: u32 = 3;
+
 /// How complete a node's copy of the log is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyState {
@@ -156,7 +159,7 @@ impl Group {
             true
         } else if self.members().all().contains(&node) {
             self.peers()
-                .answers_within(node, 3 * HEARTBEAT_INTERVAL.get())
+                .answers_within(node, SILENT_HEARTBEATS * HEARTBEAT_INTERVAL.get())
         } else {
             self.peers().answers_requests(node)
         }

@@ -30,8 +30,8 @@ const ENTRY_BYTES: usize = 64;
 const MAX_REWRITTEN_BYTES: u64 = 256 << 20;
 /// How long a node waits for entries, multiplied by its rank among the node ids. A node answers no peer while it waits,
 /// so the nodes must give up at different times.
-const TURN: Duration = Duration::from_secs(1);
-const MAX_TURNS: u32 = 5;
+const WAIT_PER_RANK: Duration = Duration::from_secs(1);
+const MAX_RANK: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Asks a peer for the entries with these indexes.
@@ -154,10 +154,10 @@ impl EntryRepair<'_> {
             .iter()
             .filter(|node| **node < self.peers.me.node)
             .count();
-        let turns = u32::try_from(earlier + 1).map_or(MAX_TURNS, |turns| turns.min(MAX_TURNS));
+        let rank = u32::try_from(earlier + 1).map_or(MAX_RANK, |rank| rank.min(MAX_RANK));
         let mut asked: FuturesUnordered<_> =
             nodes.into_iter().map(|node| self.ask(node, &gap)).collect();
-        timeout(TURN * turns, asked.next()).await.ok()?
+        timeout(WAIT_PER_RANK * rank, asked.next()).await.ok()?
     }
 
     /// Asks until the peer delivers. It may still be starting.

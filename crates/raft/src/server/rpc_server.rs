@@ -26,7 +26,7 @@ use crate::types::NodeId;
 /// How many messages of one stream may wait to be handled. More of them block the connection.
 const WAITING_MESSAGES: usize = 16;
 /// The least number of tracked RPCs at which the finished ones are removed.
-const FEW: usize = 64;
+const MIN_SWEEP_THRESHOLD: usize = 64;
 
 /// A request that another node has forwarded: a client request for the leader, or a request for a view of this node.
 #[derive(Debug)]
@@ -154,7 +154,7 @@ pub(crate) struct RunningRpcs {
     running: JoinSet<()>,
     by_number: BTreeMap<u64, RunningRpc>,
     /// The number of tracked RPCs at which the finished ones are removed next.
-    many: usize,
+    sweep_threshold: usize,
 }
 
 impl RunningRpcs {
@@ -173,16 +173,16 @@ impl RunningRpcs {
             leases,
             running: JoinSet::new(),
             by_number: BTreeMap::new(),
-            many: FEW,
+            sweep_threshold: MIN_SWEEP_THRESHOLD,
         }
     }
 
     fn insert(&mut self, number: u64, rpc: RunningRpc) {
         while self.running.try_join_next().is_some() {}
-        if self.by_number.len() >= self.many {
+        if self.by_number.len() >= self.sweep_threshold {
             self.by_number.retain(|_, rpc| !rpc.is_over());
             // Doubling the threshold keeps the cost of these sweeps constant for each RPC, on average.
-            self.many = FEW + 2 * self.by_number.len();
+            self.sweep_threshold = MIN_SWEEP_THRESHOLD + 2 * self.by_number.len();
         }
         self.by_number.insert(number, rpc);
     }
@@ -465,6 +465,6 @@ mod tests {
             taken.reply.send(Bytes::new()).await;
             written.recv().await.unwrap();
         }
-        assert!(rpcs.by_number.len() <= FEW);
+        assert!(rpcs.by_number.len() <= MIN_SWEEP_THRESHOLD);
     }
 }

@@ -128,7 +128,7 @@ impl ConsistencyCheck {
         let (states, waiting) = mpsc::channel(1);
         let (sender, verdict) = watch::channel(None);
         let hashes = Hashes::default();
-        let work = Work {
+        let work = ComparisonTask {
             group,
             peers,
             membership,
@@ -170,7 +170,7 @@ impl ConsistencyCheck {
     }
 }
 
-struct Work {
+struct ComparisonTask {
     group: GroupId,
     peers: Peers,
     membership: Membership,
@@ -179,7 +179,7 @@ struct Work {
     sender: watch::Sender<Option<String>>,
 }
 
-impl Work {
+impl ComparisonTask {
     async fn run(self, mut waiting: mpsc::Receiver<(u64, Box<State>)>) {
         while let Some((index, state)) = waiting.recv().await {
             let hash = hash(*state);

@@ -27,7 +27,7 @@ use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
 /// A segment is sparse if less than one part in this many of its payload is live.
-const SPARSE: u64 = 2;
+const SPARSE_DIVISOR: u64 = 2;
 /// The bytes that are copied in one step. With `COPY_PAUSE` after each, that is at most 20 MiB per second on a node,
 /// which leaves most of the disk to the clients.
 const COPY_BYTES: usize = 1 << 20;
@@ -90,7 +90,7 @@ impl Compactor {
             pauses: watch::Sender::default(),
         };
         let (next, pauses) = (Arc::clone(&compactor.next), compactor.pauses.clone());
-        let work = Work {
+        let work = CompactionTask {
             group: repair.group,
             wal: repair.wal.clone(),
             log: repair.log.clone(),
@@ -140,7 +140,7 @@ impl Compactor {
     }
 }
 
-struct Work {
+struct CompactionTask {
     group: GroupId,
     wal: Wal,
     log: LogStore,
@@ -148,7 +148,7 @@ struct Work {
     pace: Pace,
 }
 
-impl Work {
+impl CompactionTask {
     async fn compact(&self, bodies: LocationList, through: u64) {
         let before = self.wal.current_segment();
         let mut bytes: BTreeMap<SegmentId, u64> = BTreeMap::new();
@@ -232,7 +232,7 @@ impl Work {
 /// groups that share a full segment would copy their parts again and again.
 fn is_sparse(segment: &SealedSegment, live: &LiveData, purged: Option<u64>) -> bool {
     let own = live.bytes.get(&segment.id).copied().unwrap_or(0);
-    let is_small = |others| (own + others) * SPARSE < segment.payload_bytes;
+    let is_small = |others| (own + others) * SPARSE_DIVISOR < segment.payload_bytes;
     segment.id < live.before
         && Some(segment.last_index) <= purged
         && own > 0

@@ -26,6 +26,8 @@ pub(crate) const FRAME_BUFFER_BYTES: usize = 2 << 10;
 /// The size limit of the first frame. A greeting has a few hundred bytes, so this leaves room for fields of later
 /// releases.
 const MAX_GREETING_BYTES: usize = 16 << 10;
+/// The bytes of a frame between its length and its body: the kind and the RPC id.
+const KIND_AND_ID_BYTES: usize = 1 + 8;
 
 /// The kinds of traffic. A node has one connection to each peer for each of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -170,7 +172,7 @@ impl Frame {
     /// Appends the frame to the next write.
     pub(crate) fn write_to(&self, out: &mut WriteBuffer) {
         let number;
-        let (kind, asked, body): (u8, _, &[Bytes]) = match &self.content {
+        let (kind, target, body): (u8, _, &[Bytes]) = match &self.content {
             FrameContent::Greeting(greeting) => (1, None, slice::from_ref(greeting)),
             FrameContent::Open(service, group) => (2, Some((service, group)), &[]),
             FrameContent::Message(message) => (3, None, slice::from_ref(message)),
@@ -191,7 +193,7 @@ impl Frame {
             FrameContent::Reply(message) => (9, None, slice::from_ref(message)),
         };
         let body_bytes = body.iter().map(Bytes::len).sum::<usize>();
-        let length = 1 + 8 + asked.map_or(0, |_| ASKED_BYTES) + body_bytes;
+        let length = KIND_AND_ID_BYTES + target.map_or(0, |_| TARGET_BYTES) + body_bytes;
         assert!(length <= MAX_FRAME_BYTES, "a frame of {length} bytes");
         let shared = body.iter().filter(|part| write_buffer::is_large(part));
         out.reserve(4 + length - shared.map(Bytes::len).sum::<usize>());
@@ -199,7 +201,7 @@ impl Frame {
         out.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
         out.put_u8(kind);
         out.put_u64(self.rpc_id);
-        if let Some((service, group)) = asked {
+        if let Some((service, group)) = target {
             out.put_u8(*service as u8);
             out.put_u32(group.0);
         }
@@ -233,16 +235,16 @@ impl Frame {
         progress: impl FnMut(),
     ) -> io::Result<Frame> {
         let length = stream.read_u32().await? as usize;
-        if !(9..=limit).contains(&length) {
+        if !(KIND_AND_ID_BYTES..=limit).contains(&length) {
             return Err(malformed("length"));
         }
         let kind = stream.read_u8().await?;
         let rpc_id = stream.read_u64().await?;
-        let body = read_body(stream, length - 9, progress).await?;
+        let body = read_body(stream, length - KIND_AND_ID_BYTES, progress).await?;
         let content = match kind {
             1 => FrameContent::Greeting(body),
             2 => {
-                let (service, group) = asked(&body)?;
+                let (service, group) = decode_target(&body)?;
                 FrameContent::Open(service, group)
             }
             3 => FrameContent::Message(body),
@@ -251,8 +253,8 @@ impl Frame {
             6 => FrameContent::Ping,
             7 => FrameContent::Pong,
             8 => {
-                let (service, group) = asked(&body)?;
-                FrameContent::Call(service, group, body.slice(ASKED_BYTES..))
+                let (service, group) = decode_target(&body)?;
+                FrameContent::Call(service, group, body.slice(TARGET_BYTES..))
             }
             9 => FrameContent::Reply(body),
             10 => FrameContent::Grant(u32::from_be_bytes(
@@ -265,13 +267,13 @@ impl Frame {
     }
 }
 
-/// The length of a service and its group in a frame.
-const ASKED_BYTES: usize = 1 + 4;
+/// The length of the target of a request in a frame: its service and its group.
+const TARGET_BYTES: usize = 1 + 4;
 
 /// Decodes the service and the group of a request.
-fn asked(body: &[u8]) -> io::Result<(Service, GroupId)> {
-    let asked = body.first_chunk::<ASKED_BYTES>();
-    asked
+fn decode_target(body: &[u8]) -> io::Result<(Service, GroupId)> {
+    let target = body.first_chunk::<TARGET_BYTES>();
+    target
         .and_then(|&[service, a, b, c, d]| {
             let group = GroupId(u32::from_be_bytes([a, b, c, d]));
             Some((Service::from_byte(service)?, group))

@@ -18,11 +18,11 @@ use crate::lease::{Grant, Lease};
 use crate::timing::millis;
 
 /// The least pause between two requests for renewals, and the age from which a grant is renewed.
-const PAUSE: Duration = Duration::from_millis(150);
+const RENEWAL_PAUSE: Duration = Duration::from_millis(150);
 /// The pause grows by this much for each call that was renewed, so that thousands of waiting receivers cost little.
 const PAUSE_PER_CALL: Duration = Duration::from_micros(50);
-const MAX_PAUSE: Duration = Duration::from_secs(1);
-const CLOCK_PAUSE: Duration = Duration::from_secs(1);
+const MAX_EXTRA_PAUSE: Duration = Duration::from_secs(1);
+const CLOCK_READING_INTERVAL: Duration = Duration::from_secs(1);
 /// The first reading of a connection's clock, in milliseconds. It is above 0, so that grants from before the connection
 /// can be dated.
 pub(crate) const FIRST_READING: u64 = 60_000;
@@ -50,7 +50,7 @@ struct State {
     grant: Option<Grant>,
     /// The duration of the last request for renewals, plus half of the extra pause for many calls.
     round_trip: Duration,
-    clock_told: Duration,
+    clock_sent_at: Duration,
     calls: Vec<(u64, Lease)>,
 }
 
@@ -80,8 +80,8 @@ impl Leases {
                 valid_for: Duration::ZERO,
             },
         });
-        (now >= state.clock_told + CLOCK_PAUSE).then(|| {
-            state.clock_told = now;
+        (now >= state.clock_sent_at + CLOCK_READING_INTERVAL).then(|| {
+            state.clock_sent_at = now;
             reading
         })
     }
@@ -108,11 +108,11 @@ impl Leases {
             while self.state.lock().calls.is_empty() {
                 self.has_calls.notified().await;
             }
-            sleep(PAUSE + extra).await;
-            let (ids, leases) = self.aging();
+            sleep(RENEWAL_PAUSE + extra).await;
+            let (ids, leases) = self.due_for_renewal();
             extra = PAUSE_PER_CALL
                 .saturating_mul(ids.len().try_into().unwrap_or(u32::MAX))
-                .min(MAX_PAUSE);
+                .min(MAX_EXTRA_PAUSE);
             let asked = Instant::now();
             if !ids.is_empty()
                 && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
@@ -137,11 +137,11 @@ impl Leases {
     }
 
     /// Forgets the calls that have ended. Returns the ids and the leases of the calls whose grants need a renewal.
-    fn aging(&self) -> (Vec<u64>, Vec<Lease>) {
+    fn due_for_renewal(&self) -> (Vec<u64>, Vec<Lease>) {
         let (now, calls) = (Instant::now(), &mut self.state.lock().calls);
         // A call that has ended has dropped its clone of the lease.
         calls.retain(|(_, lease)| lease.is_shared());
-        let is_aging = |lease: &Lease| lease.grant().is_none_or(|it| now >= it.at + PAUSE);
+        let is_aging = |lease: &Lease| lease.grant().is_none_or(|it| now >= it.at + RENEWAL_PAUSE);
         calls
             .iter()
             .filter(|(_, lease)| is_aging(lease))

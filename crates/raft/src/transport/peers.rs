@@ -32,7 +32,7 @@ use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSe
 use crate::types::NodeId;
 
 /// How long [`Peers::greet`] keeps its connections open: a few round trips on distant links.
-const GREETS_FOR: Duration = Duration::from_secs(2);
+const GREETING_DURATION: Duration = Duration::from_secs(2);
 /// The most nodes that are known only because they have called.
 const MAX_CALLERS: usize = 64;
 /// The padding of a large ping. It fits into the initial congestion window of TCP, so it needs no second round trip.
@@ -343,7 +343,7 @@ impl Peers {
         let exchanges = nodes.filter_map(|node| self.open(node, Service::Append, group).ok());
         let exchanges: Vec<_> = exchanges.collect();
         // The streams are kept open meanwhile, since a connection is made only for an open RPC.
-        sleep(GREETS_FOR).await;
+        sleep(GREETING_DURATION).await;
         drop(exchanges);
     }
 

@@ -12,37 +12,38 @@ const LARGE_BYTES: usize = 8 << 10;
 /// Bytes in the order in which they are written. As a [`Buf`], it is consumed from the front.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
-    first: VecDeque<Bytes>,
+    /// Complete chunks, which are written before `tail`.
+    chunks: VecDeque<Bytes>,
     /// The small parts that were copied together after the last chunk.
-    last: BytesMut,
+    tail: BytesMut,
 }
 
 impl WriteBuffer {
     /// Reserves room for bytes that are copied.
     pub(crate) fn reserve(&mut self, bytes: usize) {
-        self.last.reserve(bytes);
+        self.tail.reserve(bytes);
     }
 
     pub(crate) fn put_u8(&mut self, number: u8) {
-        self.last.put_u8(number);
+        self.tail.put_u8(number);
     }
 
     /// Appends a big-endian number, like all numbers in a frame.
     pub(crate) fn put_u32(&mut self, number: u32) {
-        self.last.put_u32(number);
+        self.tail.put_u32(number);
     }
 
     /// Appends a big-endian number.
     pub(crate) fn put_u64(&mut self, number: u64) {
-        self.last.put_u64(number);
+        self.tail.put_u64(number);
     }
 
     pub(crate) fn put(&mut self, bytes: &Bytes) {
         if is_large(bytes) {
-            self.first.push_back(self.last.split().freeze());
-            self.first.push_back(bytes.clone());
+            self.chunks.push_back(self.tail.split().freeze());
+            self.chunks.push_back(bytes.clone());
         } else {
-            self.last.put_slice(bytes);
+            self.tail.put_slice(bytes);
         }
     }
 }
@@ -54,17 +55,17 @@ pub(crate) fn is_large(bytes: &Bytes) -> bool {
 
 impl Buf for WriteBuffer {
     fn remaining(&self) -> usize {
-        self.first.iter().map(Bytes::len).sum::<usize>() + self.last.len()
+        self.chunks.iter().map(Bytes::len).sum::<usize>() + self.tail.len()
     }
 
     fn chunk(&self) -> &[u8] {
-        let first = self.first.iter().find(|bytes| !bytes.is_empty());
-        first.map_or(&self.last, |bytes| bytes)
+        let first = self.chunks.iter().find(|bytes| !bytes.is_empty());
+        first.map_or(&self.tail, |bytes| bytes)
     }
 
     fn chunks_vectored<'a>(&'a self, into: &mut [IoSlice<'a>]) -> usize {
-        let first = self.first.iter().map(|bytes| &bytes[..]);
-        let chunks = first.chain([&self.last[..]]);
+        let first = self.chunks.iter().map(|bytes| &bytes[..]);
+        let chunks = first.chain([&self.tail[..]]);
         let chunks = chunks.filter(|chunk| !chunk.is_empty());
         into.iter_mut()
             .zip(chunks)
@@ -73,15 +74,15 @@ impl Buf for WriteBuffer {
     }
 
     fn advance(&mut self, mut count: usize) {
-        while let Some(bytes) = self.first.front_mut() {
+        while let Some(bytes) = self.chunks.front_mut() {
             if count < bytes.len() {
                 bytes.advance(count);
                 return;
             }
             count -= bytes.len();
-            self.first.pop_front();
+            self.chunks.pop_front();
         }
-        self.last.advance(count);
+        self.tail.advance(count);
     }
 }
 
