@@ -3,18 +3,21 @@
 //! A runtime polls its tasks in the order in which they become ready. When ten thousand receivers connect, time out
 //! or disconnect at once, Raft's tasks would have to wait for all of them, and the peers would elect another leader.
 //! So only a few tasks may continue before all other ready tasks have been polled.
+//!
+//! The mechanism is a fair semaphore: a task takes a slot, yields to the runtime once, and gives the slot back. So at most
+//! [`MAX_CONCURRENT`] tasks pass in each round of the scheduler.
 
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
-/// Tasks that may continue at once: far less than a millisecond of work.
+/// The number of slots. This many tasks together do far less than a millisecond of work.
 const MAX_CONCURRENT: usize = 8;
-/// So many bytes count as one task.
+/// A task that handles a large body takes one slot for each 64 KiB, up to all slots.
 const BYTES_PER_TASK: u64 = 64 << 10;
 
-/// Clones share it.
+/// The semaphore of admission control. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Admission(Arc<Semaphore>);
 
@@ -31,11 +34,11 @@ impl Admission {
         self.admitted_with(1).await;
     }
 
-    /// The same for a task that decodes or encodes so many bytes.
+    /// Like [`Self::admitted`], for a task that is about to decode or encode `bytes` bytes.
     pub(crate) async fn admitted_with(&self, bytes: u64) {
         let slots =
             u32::try_from(bytes.div_ceil(BYTES_PER_TASK).min(MAX_CONCURRENT as u64)).unwrap_or(1);
-        // Never closed.
+        // Acquiring fails only if the semaphore is closed, which never happens.
         let _slots = self.0.acquire_many(slots).await;
         yield_now().await;
     }

@@ -1,4 +1,10 @@
-//! A bound for the bytes of open requests, or of responses.
+//! Bounds the memory of the bodies of open requests, or of responses, so that many large ones cannot exhaust a node.
+//!
+//! A [`BodyMemory`] works like a fair semaphore of bytes, except that a body which exists already can be counted without
+//! waiting, and may overdraw it. Bodies up to 16 KiB are not counted. The others use one of three pools, so that medium
+//! bodies never wait behind large ones. With a limit of 64 MiB, bodies up to 128 KiB share 32 MiB, larger ones share 64
+//! MiB, and responses that grow through escaping share 128 MiB. A client that stalls while others wait loses its
+//! connection, which frees its memory.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,23 +15,23 @@ use tokio::time::{sleep, timeout};
 use zonemq_queue::command::Reply;
 use zonemq_queue::message::Content;
 
-/// Smaller bodies are not counted and never wait: they are part of the memory of a connection.
+/// Bodies up to this size are not counted and never wait: they are part of the memory of a connection.
 pub(crate) const SMALL_BYTES: u64 = 16 << 10;
 /// Bodies up to this size do not wait behind larger ones.
 const MEDIUM_BYTES: u64 = 128 << 10;
-/// A client that neither sends nor reads for this long loses its body's memory to others that wait.
+/// How long a client may neither send nor read before it must give up its memory to waiting requests.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The size of the messages in a reply, unless it is small.
+/// The total size of the received messages in a reply, or `None` if that is at most [`SMALL_BYTES`].
 pub(crate) fn large_size(reply: &Reply) -> Option<u64> {
     Some(reply.as_ref().ok()?.received_bytes(Content::size_bytes)).filter(|it| *it > SMALL_BYTES)
 }
 
-/// Unlike a semaphore, it can be overdrawn by a body that exists already. Clones share it.
+/// The pools of memory for the bodies of requests, or for those of responses. Clones share the pools.
 #[derive(Clone, Debug)]
 pub(crate) struct BodyMemory(Arc<[Pool; 3]>);
 
-// The places of the pools in `BodyMemory`.
+// The indexes of the pools in `BodyMemory`.
 const MEDIUM: usize = 0;
 const LARGE: usize = 1;
 const ESCAPED: usize = 2;
@@ -35,11 +41,11 @@ const ESCAPED: usize = 2;
 struct Pool {
     limit_bytes: u64,
     used_bytes: watch::Sender<u64>,
-    /// Held by the first of those that wait.
+    /// A fair lock that orders the waiting reservations. The first one holds it while it waits for memory.
     turn: Mutex<()>,
 }
 
-/// Bytes that count as used until it is dropped.
+/// A guard that counts `bytes` as used until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     bytes: u64,
@@ -47,7 +53,8 @@ pub(crate) struct Reservation {
 }
 
 impl BodyMemory {
-    /// Medium bodies get half as much again, and responses that grow twice as much.
+    /// Creates the pools: `limit_bytes` for large bodies, half of that for medium ones, and twice that for escaped
+    /// responses.
     pub(crate) fn new(limit_bytes: u64) -> BodyMemory {
         let pool = |limit_bytes| Pool {
             limit_bytes,
@@ -63,15 +70,14 @@ impl BodyMemory {
         &self.0[if bytes > MEDIUM_BYTES { LARGE } else { MEDIUM }]
     }
 
-    /// Waits until so many bytes are free, in the order of the calls.
+    /// Waits until `bytes` are free, and reserves them. Callers are served in order.
     pub(crate) async fn reserve(&self, bytes: u64) -> Reservation {
         self.pool(bytes).reserve(bytes).await
     }
 
-    /// Waits until a response may grow to the given size. The caller already counts its messages, so this is a pool of its
-    /// own: callers would otherwise wait for each other's memory for ever.
-    ///
-    /// A response of up to a sixteenth of that pool never waits.
+    /// Waits until a response may grow to `bytes` through escaping. This uses a separate pool, because the caller already
+    /// holds memory for the response's messages, and callers would otherwise deadlock. A response of up to a sixteenth of
+    /// that pool never waits.
     pub(crate) async fn reserve_escaped(&self, bytes: u64) -> Reservation {
         let pool = &self.0[ESCAPED];
         if bytes <= pool.limit_bytes / 16 {
@@ -80,7 +86,7 @@ impl BodyMemory {
         pool.reserve(bytes).await
     }
 
-    /// Whether bodies of this size are so far above the limit that no further one may be kept.
+    /// Whether the pool for bodies of this size is at 150 % of its limit, so that no further body may be kept.
     pub(crate) fn is_overdrawn(&self, bytes: u64) -> bool {
         let pool = self.pool(bytes);
         *pool.used_bytes.borrow() >= pool.limit_bytes / 2 * 3
@@ -92,7 +98,8 @@ impl BodyMemory {
         *pool.used_bytes.borrow() >= pool.limit_bytes / 2
     }
 
-    /// Resolves when a transfer that makes no progress from now on must end, because others wait.
+    /// Resolves once [`STALL_TIMEOUT`] has passed and a reservation is waiting. A transfer that has made no progress until
+    /// then must be aborted.
     pub(crate) async fn until_stall_blocks_others(self) {
         sleep(STALL_TIMEOUT).await;
         while self.0.iter().all(|it| it.turn.try_lock().is_ok()) {
@@ -105,7 +112,7 @@ impl BodyMemory {
         self.pool(bytes).take(bytes)
     }
 
-    /// Counts a body for as long as any part of it exists.
+    /// Counts a body as used until the returned `Bytes` and all its slices are dropped. Small bodies are not counted.
     pub(crate) fn count(&self, body: Bytes) -> Bytes {
         match body.len() as u64 {
             ..=SMALL_BYTES => body,
@@ -113,7 +120,8 @@ impl BodyMemory {
         }
     }
 
-    /// The same for a body on its way to a peer. It stops counting if it stalls, because that peer may be cut off.
+    /// Like [`Self::count`], for a body on its way to a peer. It is counted for at most [`STALL_TIMEOUT`], because that
+    /// peer may be cut off.
     pub(crate) fn count_briefly(&self, body: Bytes) -> Bytes {
         if body.len() as u64 <= SMALL_BYTES {
             return body;
@@ -131,14 +139,14 @@ impl BodyMemory {
 }
 
 impl Pool {
-    /// No single body takes all of the pool, so one slow client blocks few others.
+    /// The bytes that a body counts for: at most three quarters of the pool, so that one slow client blocks few others.
     fn counted(&self, bytes: u64) -> u64 {
         bytes.min(self.limit_bytes / 4 * 3)
     }
 
     async fn reserve(&self, bytes: u64) -> Reservation {
         let _turn = self.turn.lock().await;
-        // The sender is in `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self
             .used_bytes
             .subscribe()

@@ -30,7 +30,7 @@ use crate::tls::certificate::ShownCertificate;
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Never reused for another node.
+    /// The node's id, which is never reused for another node.
     pub id: u64,
     /// The availability zone of the node.
     pub zone: String,
@@ -40,7 +40,7 @@ pub struct Member {
     pub peer: Address,
 }
 
-/// The value of `zonemq node --member`.
+/// Formats a member as the value of `zonemq node --member`.
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}={}@{}/{}", self.id, self.zone, self.api, self.peer)
@@ -59,8 +59,8 @@ impl From<&Member> for PeerInfo {
 }
 
 impl NodeConfig {
-    /// The addresses in the envelopes of topics. Without a public URL, they are those at which the service was `called`, or
-    /// else those of this node.
+    /// The addresses for the links in the messages of topics. They lead to the public URL if there is one, else to the
+    /// address at which the subscriber has `called` the service, and else to this node.
     pub(crate) fn links(&self, called: Option<String>) -> Links {
         let scheme = match self.plain_http {
             PlainHttp::FromAnywhere => "http",
@@ -78,21 +78,22 @@ impl NodeConfig {
         }
     }
 
-    /// Present if the node allows chaos.
+    /// The state of chaos, if the node allows it.
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
         self.faults.as_ref()?.chaos()
     }
 
-    /// Recommended size of log files: prepared in some milliseconds, filled in some hundred.
+    /// Recommended size of a log file. One is preallocated in a few milliseconds, and filled in a few hundred under full
+    /// load.
     pub const SEGMENT_BYTES: u64 = 16 << 20;
     /// Recommended pause between scrubs: all stored data is read at least once a day.
     pub const SCRUB_PAUSE: Duration = Duration::from_hours(12);
-    /// With fewer open files there is no room for clients besides log and peers.
+    /// The lowest usable limit of open files. With fewer, the log and the peers leave no room for clients.
     pub const MIN_OPEN_FILES: usize = 64;
     /// Recommended number of entries between state comparisons: some seconds under full load.
     pub const COMPARE_EVERY: u64 = 8192;
 
-    /// The configuration of a group, with the members and the founder of the cluster.
+    /// The configuration of this node's replica of a Raft group.
     pub(crate) fn of_group(&self, group: GroupId) -> GroupConfig {
         GroupConfig {
             group,
@@ -118,11 +119,11 @@ impl NodeConfig {
 /// Access to the command that advances the clock of the queues, for tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClockCommand {
-    /// Disabled.
+    /// The clock cannot be advanced.
     Refused,
-    /// For callers on the node's own machine.
+    /// Allowed for the operator, which includes callers on the node's own machine if clients need not sign.
     FromHere,
-    /// For all callers: simulated machines.
+    /// Allowed for all callers, as the simulator needs.
     FromAnywhere,
 }
 
@@ -167,7 +168,7 @@ pub enum Authentication {
     Advise,
     /// Only signed requests are accepted.
     On,
-    /// As recorded when the cluster was created.
+    /// Signatures are required if that was recorded when the cluster was created.
     AsBootstrapped {
         /// Whether a cluster that is created now requires signatures.
         asks: bool,
@@ -177,13 +178,13 @@ pub enum Authentication {
 /// Whether bodies of new messages are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyEncryption {
-    /// Disabled: some nodes may have no key, and could not read them.
+    /// No new bodies are encrypted, because some nodes may have no key, and could not read them.
     Off,
-    /// As configured for each queue and topic.
+    /// Bodies are encrypted as configured for each queue and topic.
     On,
 }
 
-/// Whether messages of topics are signed. A signature costs a hundred times what the message does.
+/// Whether messages of topics are signed. A signature costs about a hundred times as much CPU time as the message itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicSignatures {
     /// The signature field is empty.
@@ -198,7 +199,7 @@ pub enum TopicSignatures {
 pub struct NodeConfig {
     /// Records what the node does. It outlives the node if its owner keeps a clone.
     pub recorder: Recorder,
-    /// The cluster's id: nodes of different clusters never connect.
+    /// The cluster's name. Nodes of different clusters never connect.
     pub cluster: String,
     /// This node's id.
     pub id: u64,
@@ -220,8 +221,8 @@ pub struct NodeConfig {
     pub authentication: Authentication,
     /// The cluster keys, newest first. The root access keys are derived from them, and they encrypt shared secrets.
     pub cluster_keys: Vec<ClusterKey>,
-    /// Whether routers must sign with one of them. A node that has only created a key for itself treats a router without a
-    /// key like any proxy.
+    /// Whether regional routers must sign their requests with a cluster key. If false, as on a node that has created a key
+    /// only for itself, a router without a key is treated like any other proxy.
     pub routers_need_key: bool,
     /// Whether bodies of messages are encrypted.
     pub body_encryption: BodyEncryption,
@@ -230,13 +231,13 @@ pub struct NodeConfig {
     pub kms_keys: Option<KmsKeys>,
     /// The data folder.
     pub data: PathBuf,
-    /// The marks of that folder.
+    /// The marker files that were found in the data folder.
     pub marks: Vec<FolderMark>,
     /// The fingerprint of the cluster key that has last decrypted the data in that folder, if it is known.
     pub last_key: Option<String>,
     /// Size of the log files.
     pub segment_bytes: u64,
-    /// When the end of the log is marked.
+    /// When the write-ahead log updates its end mark, which tells a lost end of the log from a torn write.
     pub marking: Marking,
     /// Limit of open files of the process, including connections.
     pub open_files: usize,
@@ -252,19 +253,20 @@ pub struct NodeConfig {
     pub compare_every: u64,
     /// The release that this node runs.
     pub build: Build,
-    /// How long all nodes must have supported new rules before the cluster uses them: until then, a downgrade is
-    /// possible. `None`: never.
+    /// How long all nodes must have supported a new rules version (the behaviour of the state machine) before the cluster
+    /// switches to it. Until then, a downgrade is possible. With `None`, this node never raises the version.
     pub raise_rules_after: Option<Duration>,
     /// All known nodes of the cluster, including this one. In a new cluster all of them vote.
     pub members: Vec<Member>,
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
-    /// Gives the cluster this many queue groups for ever, unless it has some. With 0, this node does not ask for any,
-    /// and takes part in those that exist. At most [`MAX_QUEUE_GROUPS`](crate::MAX_QUEUE_GROUPS).
+    /// The number of queue groups (Raft groups that share the queues) to create, unless the cluster has some. This cannot
+    /// be undone. With 0, this node asks for none, but takes part in those that exist. At most
+    /// [`MAX_QUEUE_GROUPS`](crate::MAX_QUEUE_GROUPS).
     pub queue_groups: u32,
-    /// Which queues are spread by themselves, unless the cluster has recorded a choice.
+    /// Which queues are automatically partitioned over all queue groups, unless the cluster has recorded a choice.
     pub spreading: Option<Spreading>,
-    /// Whether a leader hands over to a voter that would commit much sooner.
+    /// Whether a leader transfers its leadership to a voter that would commit much sooner.
     pub leaves_slow_zones: bool,
     /// Whether requests go through another node if the link to the leader is cut. With queue groups, they always do.
     pub takes_detours: bool,
@@ -297,7 +299,7 @@ pub struct NodeConfig {
     pub admin_from: Vec<Subnet>,
     /// Access to the command that advances the clock of the queues.
     pub clock_command: ClockCommand,
-    /// What a server for tests or development has before it is ready.
+    /// The queue file and init scripts that a server for tests or development processes before it is ready.
     pub setup: Setup,
     /// Where a server for tests passes requests for other services of AWS.
     pub other_services: Option<OtherServices>,
@@ -316,16 +318,16 @@ pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
 /// Another emulator of AWS, which shares the address of a server for tests.
 #[derive(Clone, Debug)]
 pub struct OtherServices {
-    /// Where it listens for plain HTTP.
+    /// The address at which the emulator listens for plain HTTP.
     pub address: zonemq_world::Address,
-    /// Whether callers on other machines reach it too.
+    /// Whether requests are forwarded for callers on any machine.
     pub from_anywhere: bool,
-    /// Without that, the networks whose callers reach it besides this machine.
+    /// The networks, besides this machine, for whose callers requests are forwarded if `from_anywhere` is false.
     pub from_networks: Vec<Subnet>,
-    /// Whether it is the bridge to `MiniStack`, which carries events and stacks to this cluster.
+    /// Whether the emulator is zonemq's bridge to `MiniStack`, which carries events and stacks to this cluster.
     pub is_bridge: bool,
-    /// Whether it gets only the calls of STS that zonemq does not answer.
+    /// Whether the emulator gets only those calls of STS that zonemq does not answer.
     pub is_only_for_sts: bool,
-    /// Gets a sentence for the user about each call that expects it to reach a queue or topic.
+    /// Receives a warning for the user about each forwarded call that expects the emulator to reach a queue or topic.
     pub warnings: tokio::sync::mpsc::Sender<String>,
 }

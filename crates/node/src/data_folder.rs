@@ -17,13 +17,13 @@ pub struct Stored {
     pub segments: usize,
     /// Size of the log files, including preallocated space.
     pub log_bytes: u64,
-    /// Damaged writes in the log. The groups describe the lost data.
+    /// Damaged writes in the log. The `problems` of each group describe the data that they have cost.
     pub damage: Vec<DamagedWrite>,
-    /// Whether the log may have lost more than the groups describe.
+    /// Whether the log may have lost more data than the groups' `problems` describe.
     pub has_unknown_loss: bool,
     /// Whether the log has a readable end mark. Without one, a lost end can look like a torn write.
     pub has_end_mark: bool,
-    /// The cluster's own group.
+    /// The replica of the cluster's own Raft group, which holds the members and the access keys.
     pub group: StoredGroup,
     /// The replicas of queue groups, by number.
     pub queue_groups: BTreeMap<u32, StoredGroup>,
@@ -61,15 +61,15 @@ impl Stored {
         std::iter::once(&self.group).chain(self.queue_groups.values())
     }
 
-    /// Whether nothing is missing, and the node has dealt with all damaged places.
+    /// Whether no data is missing, and all damage in the log is already known to the node.
     pub fn is_complete(&self) -> bool {
         !self.has_unknown_loss
             && self.damage.iter().all(|damage| damage.is_known)
             && self.groups().all(|group| group.problems.is_empty())
     }
 
-    /// Prepares this data, which was read from `data`, for a voter that has lost its own. The voter continues with it
-    /// when started there.
+    /// Converts the folder `data`, from which `self` was read, into the data of node `voter`, which has lost its own. That
+    /// node continues with the data when it is started on this folder.
     pub async fn inherit<W: World>(
         &self,
         world: &W,

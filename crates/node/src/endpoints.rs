@@ -61,7 +61,7 @@ impl Endpoints {
         }
     }
 
-    /// Responds to a request.
+    /// Responds to any request on the API port. `peer` is the other end of the connection, which may be a regional router.
     pub(crate) fn answer(
         self: Arc<Self>,
         peer: SocketAddr,
@@ -76,14 +76,15 @@ impl Endpoints {
             &self.router_keys
         };
         let restored = regional::caller::restore(&mut request, peer, keys);
-        // A block, because the future of an `async fn` would hold the request twice.
+        // An `async` block, because the future of an `async fn` would hold the request twice.
         async move {
             let caller = match restored {
                 Ok(caller) => caller,
                 Err(error) => return forbidden(&error),
             };
             let routed = request.extensions().get::<Routed>().copied();
-            // A router closes a connection only if it has given up the request.
+            // Only a direct client's send may outlast its connection. A router closes one only if it has given up the
+            // request.
             let may_be_send = routed.is_none() && !is_own_path(request.uri().path());
             let mut guard = Some(guard);
             CloseGuard::keep_if(&mut guard, may_be_send).await;
@@ -100,7 +101,7 @@ impl Endpoints {
                 return Redirect::to("/console").into_response().map(Either::Right);
             }
             if !is_own_path(request.uri().path()) {
-                // Without the HTTP router, since nearly all requests come here.
+                // Nearly all requests take this branch, so it bypasses axum's router.
                 let handling = pin!(handler::handle(&self.node, ip, request, guard));
                 return match routed {
                     Some(it) => Lease::scope(lease, Resumable::scope(it.receive, handling)).await,
@@ -126,8 +127,9 @@ impl Endpoints {
         }
     }
 
-    /// Applies what only servers for tests do: returns the other emulator if the headers show that the request is for it,
-    /// and turns a probe of `/` into one of `/health`, and a health check of another emulator into that of LocalStack.
+    /// Applies the special routes of servers for tests. Returns the other emulator if the headers show that the request is
+    /// for it. Otherwise rewrites a probe of `/` to `/health`, and the health check of another emulator to that of
+    /// LocalStack.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
         let emulator = Forwarding::of(&self.node)
             .filter(|it| forwarding::is_for_other_service(it.to, request));
@@ -164,7 +166,7 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
         && !is_browser_at_root(request)
 }
 
-/// Each of these paths is also in the table of `path_permissions`.
+/// The routes of the node's own paths. Each must also be in the table of `path_permissions`, or it is closed.
 fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLeases>) -> Router {
     let (config, admin) = (&node.api.config, &node.admin);
     Router::new()

@@ -21,13 +21,14 @@ pub enum StartError {
     /// The list of members does not contain this node.
     #[error("node n{0} is missing in its list of members: add it, with its addresses")]
     NotAMember(u64),
-    /// The node was removed, and has learned that before. This is the file of the mark.
+    /// The node has learned in an earlier run that it was removed from its cluster. The path is the marker file that says
+    /// so.
     #[error(
         "{}. Only if this folder has the last copy of the data, delete {}, and start it away from clients",
         NodeFailure::NoMember, .0.display()
     )]
     NoMember(PathBuf),
-    /// The node runs already.
+    /// Another process already runs as this node.
     #[error(transparent)]
     DuplicateNode(#[from] DuplicateNode),
     /// The log cannot be opened.
@@ -36,7 +37,7 @@ pub enum StartError {
     /// The Raft group cannot start.
     #[error(transparent)]
     Group(GroupError),
-    /// The cluster uses rules of a later release.
+    /// The cluster uses a rules version (a behaviour of the state machine) that only a later release knows.
     #[error(transparent)]
     UnsupportedRules(UnsupportedRules),
     /// A key for links to peers is invalid.
@@ -74,7 +75,7 @@ pub enum NodeFailure {
     /// The node cannot read or write its data.
     #[error("{0}")]
     Disk(String),
-    /// The cluster uses rules of a later release.
+    /// The cluster has switched to a rules version that only a later release knows.
     #[error("{0}")]
     UnsupportedRules(String),
     /// The node was removed from the cluster for good. Requests in progress are still served.
@@ -85,7 +86,8 @@ pub enum NodeFailure {
     /// Another process runs as the same node.
     #[error(transparent)]
     DuplicateNode(DuplicateNode),
-    /// The node has created its cluster a second time.
+    /// The node was started with `--bootstrap` although its cluster exists. The number is the id of a member of that
+    /// cluster.
     #[error(
         "this node was started with --bootstrap and an empty folder, and created a cluster that already existed: n{0} \
          is a member. Start this node with an empty folder and without --bootstrap"

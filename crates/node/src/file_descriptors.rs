@@ -1,25 +1,26 @@
-//! Divides the file descriptors of the process. The system gives them out in the order of requests, and connections
-//! need them as well: so clients get a limited share, and log, snapshots and peers never run out.
+//! Divides the file descriptors of the process. The system hands them out first come, first served, so clients are limited
+//! to a share, and the log, snapshots and peers never run out. For example, of 1,024 descriptors, 32 are reserved, 256 go
+//! to peers, 128 to log segments, and the remaining 608 to clients.
 
-/// Ports, locks, the runtime's own, the active log segments, and snapshots that are written, sent and read.
+/// The descriptors that are set aside for listeners, locks, the runtime, the active log segments and snapshots.
 const RESERVED: usize = 32;
-/// One in this many is for connections with peers. There are four to and four from each peer, and for a minute as
+/// Connections with peers get the limit divided by this. There are four to and four from each peer, and for a minute as
 /// many again for each peer that became unreachable.
 const PEERS_SHARE: usize = 4;
 const MAX_PEER_CONNECTIONS: usize = 1024;
-/// One in this many is for full log segments.
+/// Full log segments that are open for reading get the limit divided by this.
 const SEGMENTS_SHARE: usize = 8;
 const MAX_SEGMENTS: usize = 1024;
-/// Each connection needs memory as well.
+/// The upper bound for client connections, since each one needs memory as well.
 const MAX_CLIENTS: usize = 20_000;
 
 /// Limits of open files for each purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileDescriptors {
-    /// Client connections. Further ones wait in the system's queue.
+    /// The limit of client connections. Further clients wait in the listen backlog.
     pub(crate) clients: usize,
     pub(crate) peers: usize,
-    /// Full log segments.
+    /// The limit of full log segments that are open at once.
     pub(crate) segments: usize,
 }
 
@@ -30,14 +31,15 @@ impl FileDescriptors {
         let segments = (open_files / SEGMENTS_SHARE).min(MAX_SEGMENTS);
         let rest = open_files.saturating_sub(RESERVED + peers + segments);
         FileDescriptors {
-            // At least one, so that the node can report its health.
+            // At least one client can connect, so that the node can report its health.
             clients: rest.clamp(1, MAX_CLIENTS),
             peers,
             segments,
         }
     }
 
-    /// The client connections of a router. Each needs another one to a node, whose own limit must leave room for probes.
+    /// The limit of client connections of a regional router. Each needs a second descriptor for its connection to a node.
+    /// The limit also stays a tenth below that of a node with as many open files, which leaves room for probes there.
     pub(crate) fn clients_of_router(open_files: usize) -> usize {
         let of_node = FileDescriptors::of(open_files).clients;
         (open_files.saturating_sub(RESERVED) / 2)

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use zonemq_world::{Disk, OpenMode};
 
-/// A fact about a data folder.
+/// A marker file in a data folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FolderMark {
-    /// The node has learned that it was removed. With other removed nodes it could form a majority, so it does not start.
+    /// The node has learned that it was removed from its cluster. It refuses to start, because it could form a majority
+    /// with other removed nodes.
     Removed,
     /// The data may come from other machines, so the addresses in it may lead to the original cluster.
     Copied,
@@ -22,7 +23,7 @@ impl FolderMark {
         all.filter(|mark| exists(&mark.file(data))).collect()
     }
 
-    /// Its file in a data folder.
+    /// The path of this mark's file in a data folder.
     pub fn file(self, data: &Path) -> PathBuf {
         data.join(match self {
             FolderMark::Removed => "removed",
@@ -30,7 +31,7 @@ impl FolderMark {
         })
     }
 
-    /// Marks a folder durably, unless it has this mark.
+    /// Creates this mark's file durably, unless it exists.
     pub async fn set(self, disk: &impl Disk, data: &Path) -> io::Result<()> {
         match disk.open(&self.file(data), OpenMode::CreateNew).await {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),

@@ -1,4 +1,4 @@
-//! What a crate above the node, such as the console, can ask of it.
+//! The read-only interface of a node for the crates above it, such as the console.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -37,7 +37,7 @@ impl Inspector {
         &self.0.config
     }
 
-    /// The time of this node's [clock](Clock::elapsed).
+    /// The monotonic time of this node's [clock](Clock::elapsed).
     pub fn elapsed(&self) -> Duration {
         self.0.world.clock().elapsed()
     }
@@ -52,7 +52,7 @@ impl Inspector {
         self.0.member_list.current()
     }
 
-    /// Resolves when the members differ from these.
+    /// Resolves when the current members differ from `members`.
     pub async fn members_changed_from(&self, members: &[Member]) {
         self.0.member_list.changed_from(members).await;
     }
@@ -67,7 +67,7 @@ impl Inspector {
         queue_groups(&self.0.status)
     }
 
-    /// What each group holds, by its number. A group that does not answer is missing.
+    /// A summary of the queues and messages of each group, by its number. A group that does not answer is missing.
     pub async fn contents(&self) -> BTreeMap<u32, Contents> {
         let parts = GroupQuery::Contents.ask_all(&self.0.router, |it| ready(contents_in(&it)));
         parts.await.into_iter().flatten().flatten().collect()
@@ -80,7 +80,7 @@ impl Inspector {
         parts.await.into_iter().flatten().flatten().next()
     }
 
-    /// A member's `/admin/overview`, with so many entries of its log.
+    /// A member's `/admin/overview`, with the last `entries` entries of its log.
     pub async fn overview(&self, member: &Member, entries: u64, without_queues: bool) -> Answer {
         query_node(
             &self.0,
@@ -103,7 +103,7 @@ impl Inspector {
         query_node(&self.0, member, &Inspection::Log { group, entries }).await
     }
 
-    /// A member's `/admin/recording` of the last milliseconds. `None` if it does not answer, or records nothing.
+    /// A member's `/admin/recording` of the last `millis` milliseconds. `None` if the member gives no valid answer.
     pub async fn recording(
         &self,
         member: &Member,

@@ -3,14 +3,14 @@
 //! Each paragraph of modules below is a layer. A module imports only from later paragraphs, which `tests/conventions`
 //! checks.
 
-// The future of a request nests all layers down to openraft.
+// The future of a request nests all layers down to openraft, which is deeper than the compiler's default limit.
 #![recursion_limit = "256"]
 
-// For the file that the unit tests share with those in `tests/`.
+// Unit tests share a source file with the integration tests in `tests/`, and that file imports this crate by name.
 #[cfg(test)]
 extern crate self as zonemq_node;
 
-// Assembly.
+// Assembly of a node, and its entry points.
 mod node;
 
 mod startup;
@@ -30,7 +30,7 @@ mod setup;
 mod api;
 mod event_catalog;
 
-// Work besides requests.
+// Background tasks, backups and metrics.
 mod backup;
 mod metrics;
 mod placement;
@@ -54,7 +54,7 @@ mod member_list;
 mod queue_readings;
 mod secrets;
 
-// The way of a command to its group.
+// Routing of a command to the leader of its Raft group, and its execution there.
 mod routing;
 
 mod leader;
@@ -64,7 +64,7 @@ mod policies;
 mod space;
 mod statistics;
 
-// Parts that know nothing of groups.
+// Building blocks that do not depend on Raft groups.
 mod data_folder;
 mod file_descriptors;
 mod http;

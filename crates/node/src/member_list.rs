@@ -1,4 +1,5 @@
-//! The members of the cluster as this node knows them.
+//! The members of the cluster and their addresses, as this node knows them. The list starts with the configured members,
+//! and then follows the replicated state. It also tells the transport which peers to connect to.
 
 pub(crate) mod stored_addresses;
 
@@ -14,20 +15,20 @@ use crate::fault_injection::active_faults::ActiveFaults;
 use crate::member_list::stored_addresses::{Trust, UNKNOWN, is_foreign};
 use crate::routing::router::Router;
 
-/// Members with their addresses. Clones share them.
+/// The members with their addresses. Clones share the list.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberList {
     members: watch::Sender<Arc<[Member]>>,
-    /// Nodes that are being removed, as long as Raft's membership has them: one of them may lead.
+    /// Nodes that are being removed, but are still in Raft's membership. One of them may even be the leader.
     leaving: watch::Sender<Vec<Member>>,
-    /// From the configuration, as a fallback if all peers have moved.
+    /// The members from the configuration. Their addresses are tried too, in case the stored ones are outdated.
     configured: Arc<[Member]>,
     trust: watch::Sender<Trust>,
     faults: Option<ActiveFaults>,
 }
 
 impl MemberList {
-    /// The members until the replicated state has others.
+    /// Creates the list from the configured members, which count until the replicated state has its own.
     pub(crate) fn new(
         members: &[Member],
         trust: Trust,
@@ -48,7 +49,7 @@ impl MemberList {
     }
 
     pub(crate) async fn until_distrusted(&self) {
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self
             .trust
             .subscribe()
@@ -64,7 +65,7 @@ impl MemberList {
         self.configured.iter().find(|member| member.id == id)
     }
 
-    /// A stored member with the addresses that this node uses.
+    /// Returns a stored member with the addresses to use: the configured ones if the stored ones are distrusted or unknown.
     fn located(&self, stored: Member) -> Member {
         if !self.is_distrusted() && stored.peer != UNKNOWN.into() {
             return stored;
@@ -96,10 +97,10 @@ impl MemberList {
         all
     }
 
-    /// Resolves when the members differ from these.
+    /// Resolves when the current members differ from `members`.
     pub(crate) async fn changed_from(&self, members: &[Member]) {
         let mut now = self.members.subscribe();
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = now.wait_for(|now| **now != *members).await;
     }
 
@@ -107,8 +108,7 @@ impl MemberList {
         self.current().iter().map(|member| member.id).collect()
     }
 
-    /// All nodes that apply the log: the members, and those that are being removed, as long as Raft's membership has
-    /// them.
+    /// The ids of all nodes that apply the log: the desired members, and all others in Raft's current membership `served`.
     pub(crate) fn replicas(&self, served: &GroupMembers) -> BTreeSet<u64> {
         let mut all = served.all();
         all.extend(self.ids());
@@ -150,7 +150,7 @@ impl MemberList {
             }
             peers.know(member.id, addresses)?;
         }
-        // A removed node may finish its requests until Raft's membership ends without it.
+        // Keep the link to a removed node until it has left Raft's membership, so that it can finish its requests.
         let served = served.all();
         for gone in state.removed().filter(|gone| !served.contains(gone)) {
             peers.forget(gone)?;
@@ -168,7 +168,7 @@ impl MemberList {
     }
 }
 
-/// Records the initial members. Has no effect if they are recorded already.
+/// The command that records the initial members. It has no effect if members are recorded already.
 pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
     let nodes = members.iter();
     let nodes = nodes.map(|member| (member.id, addresses_of(member)));
@@ -177,7 +177,7 @@ pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
     }
 }
 
-/// `None` for an invalid address, which is never recorded.
+/// Parses a stored member. Returns `None` for an invalid address, which is never recorded.
 fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
     Some(Member {
         id,
@@ -187,7 +187,7 @@ fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
     })
 }
 
-/// The member's location as it is recorded.
+/// A member's zone and addresses in the form in which the state stores them.
 pub(crate) fn addresses_of(member: &Member) -> NodeAddresses {
     NodeAddresses {
         zone: member.zone.clone(),

@@ -1,12 +1,14 @@
-//! How the memory of a node is divided.
+//! Divides the memory of a node. Most goes to the replicated state, and fixed fractions go to bodies, waiting requests and
+//! caches. For example, a budget of 1,100 MiB leaves 1,000 MiB after the reserve, and so a capacity of 400 MiB for the
+//! state.
 
 const MIB: u64 = 1 << 20;
-/// For the program, its threads and its buffers.
+/// The memory that is set aside for the program, its threads and its buffers, but at most half of the budget.
 const RESERVE_BYTES: u64 = 100 * MIB;
-/// The rest is this many percent of the capacity. While a snapshot is written or installed, the state exists twice, and
-/// messages that were accepted just below the limit are still added.
+/// The peak use of memory after the reserve, in percent of the state's capacity. While a snapshot is written or installed,
+/// the state exists twice, and messages that were accepted just below the limit are still added.
 pub(crate) const PEAK_PERCENT: u64 = 250;
-/// More open requests or responses would not raise the throughput.
+/// The upper bound of the memory for open requests, or for responses. More would not raise the throughput.
 pub(crate) const MAX_BODIES_BYTES: u64 = 64 * MIB;
 
 /// The memory that a node may use in all, in bytes.
@@ -24,17 +26,19 @@ impl MemoryBudget {
         (self.0 / 32).clamp(4 * MIB, 64 * MIB)
     }
 
-    /// For the bodies of open requests, and as much again for responses. A body has up to three copies.
+    /// The limit for the bodies of open requests; responses get as much again. It is low because a body has up to three
+    /// copies.
     pub(crate) fn bodies_bytes(self) -> u64 {
         (self.0 / 32).clamp(8 * MIB, MAX_BODIES_BYTES)
     }
 
-    /// For the requests that wait at the leader of a group: those of three such nodes fit.
+    /// The limit for the requests that wait at the leader of a group. The open requests of three nodes of this size fit
+    /// into it.
     pub(crate) fn backlog_bytes(self) -> usize {
         usize::try_from((self.0 / 10).max(32 * MIB)).unwrap_or(usize::MAX)
     }
 
-    /// For the latest log entries of all groups, and as much again for the events of their messages.
+    /// The size of the cache for the latest log entries of all groups. The events of messages get as much again.
     pub(crate) fn cache_bytes(self) -> usize {
         usize::try_from((self.0 / 20).max(8 * MIB)).unwrap_or(usize::MAX)
     }

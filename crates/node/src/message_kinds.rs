@@ -1,15 +1,16 @@
-//! The kinds of messages that nodes forward to each other and ask each other, beside those for one group.
+//! The kinds of messages between nodes that are not addressed to one Raft group.
 //!
-//! A frame has no field for them, so each is sent to a group id that no group has. Earlier releases refuse an id that
-//! they do not know. Never change a number.
+//! A frame has a group id, but no field for a kind. So each kind is sent to a reserved id that no real group has, and
+//! earlier releases refuse an id that they do not know. The numbers are part of the wire protocol: never change one.
 
 use zonemq_raft::GroupId;
 
-/// What [`Peers::forward`](zonemq_raft::Peers::forward) carries. To a real group, it is a request for its leader.
+/// The special messages of [`Peers::forward`](zonemq_raft::Peers::forward). With the id of a real group, the message is a
+/// request for that group's leader instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Forwarded {
-    /// The report of a node. The answer is the report of the other one.
+    /// A node's report on its groups and its disk. The answer is the receiver's own report.
     Report = u32::MAX,
     RecoveryOrder = u32::MAX - 1,
     /// A request that the node is to pass on to a leader.
@@ -27,12 +28,13 @@ impl Forwarded {
     }
 }
 
-/// What [`Peers::inspect`](zonemq_raft::Peers::inspect) carries. To a real group, it is a query about the node.
+/// The special queries of [`Peers::inspect`](zonemq_raft::Peers::inspect). With the id of a real group, the query is about
+/// the node itself instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Query {
     Groups = u32::MAX,
-    /// The times of the node's disk and links. The request is empty.
+    /// Asks for the latencies of the node's disk and links. The request is empty.
     Times = u32::MAX - 1,
 }
 

@@ -1,5 +1,11 @@
 //! Collects the mistakes of clients that responses do not show, or do not explain: dropped messages, and names that do not
-//! exist. Each is passed on once, and at a bounded rate, to `setup/hints.rs`, which writes it to the log.
+//! exist. `setup/hints.rs` takes them from here, and writes them to the log as hints.
+//!
+//! A client can repeat a mistake thousands of times a second, so each [`Limiter`] suppresses the mistakes that it has seen,
+//! and limits the rate of new ones with the generic cell rate algorithm (GCRA), which is equivalent to a token bucket. The
+//! limiter keeps a clock that each admitted mistake moves one refill interval ahead, starting from now if it is behind. A
+//! mistake is admitted only if that leaves the clock at most `burst` intervals ahead of now. With a burst of 10 and a
+//! refill of one minute, 10 of 25 simultaneous mistakes are admitted, and the next one a minute later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,17 +17,18 @@ use tokio::time::Instant;
 use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey};
 use zonemq_queue::topics::report::Rejection;
 
-/// The target of the log lines about mistakes.
+/// The `tracing` target of the log lines about mistakes of clients.
 pub const HINT_TARGET: &str = "zonemq::hint";
-/// So many lines of one kind can follow each other, and then one after each pause.
+/// The rate limit of log lines. Dropped messages and failed requests are limited separately.
 const LINES: (u32, Duration) = (10, Duration::from_mins(1));
-/// The same for the searches that decide whether a failed `GetQueueUrl` is a mistake.
+/// The rate limit of the searches for a similar name, which decide whether a failed `GetQueueUrl` is a mistake.
 const LOOKUPS: (u32, Duration) = (100, Duration::from_secs(2));
-/// Without hints, the log is that of a server which runs for months, and it repeats that messages are dropped.
+/// How long until the same kind of dropped message is logged again, if hints are off. Such a server runs for months, so a
+/// single line would be overlooked.
 const DROPS_REPEAT: Duration = Duration::from_mins(10);
-/// The most mistakes of one kind that are remembered, and that wait for the log.
+/// The maximum number of mistakes that one limiter remembers, and also of those that wait to be logged.
 const MAX_MISTAKES: usize = 1_000;
-/// No valid name is longer.
+/// Names are cut off after this many characters. No valid name is longer.
 const MAX_CHARACTERS: usize = 256;
 
 /// A queue or topic as a client has named it, in a form that is safe to print.
@@ -57,30 +64,32 @@ impl Named {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mistake {
-    /// A request has failed, because this does not exist.
+    /// A request has failed, because this queue or topic does not exist.
     Missing(Named),
-    /// `GetQueueUrl` has failed, as it does for every client that creates its queues on demand.
+    /// `GetQueueUrl` has failed for this queue. That is normal for a client that creates its queues on demand, so it is
+    /// logged only if a queue with a similar name exists.
     Lookup(Named),
     /// A message of a topic is dropped, because a queue has rejected it.
     Dropped(Arc<TopicKey>, Arc<QueueKey>, Rejection),
-    /// A message of a topic is dropped, because it could not be delivered to an HTTP endpoint for this reason.
+    /// A message of a topic is dropped, because it could not be delivered to an HTTP subscription. The text is the reason.
     Undelivered(Arc<TopicKey>, SubscriptionId, String),
-    /// An HTTP endpoint of a topic is not called, for this reason.
+    /// An HTTP endpoint of a topic is not called at all. The text is the reason.
     NotCalled(Arc<TopicKey>, String),
-    /// An HTTP endpoint of a topic has not taken a confirmation, as this sentence says.
+    /// An HTTP endpoint of a topic has not accepted a confirmation request. The text describes the failure.
     NotNotified(Arc<TopicKey>, String),
-    /// A message is dropped on its way back from this queue in another group.
+    /// A message is dropped: this queue in another Raft group has refused it, and its source queue was purged or deleted
+    /// meanwhile.
     NotReturned(Arc<QueueKey>),
-    /// Any other one, as a whole sentence.
+    /// Any other mistake. The text is the whole hint.
     Other(&'static str),
 }
 
-/// Admits each mistake once, at a bounded rate.
+/// Suppresses repetitions of a mistake for `repeat_after`, and limits the rate of new mistakes.
 #[derive(Debug)]
 struct Limiter {
     rate: (u32, Duration),
     repeat_after: Duration,
-    /// When the admitted mistakes would have ended, with a pause after each.
+    /// The rate limiter's clock (the theoretical arrival time of GCRA). Each admitted mistake moves it one refill ahead.
     busy_until: Instant,
     seen: BTreeMap<Mistake, Instant>,
 }
@@ -134,7 +143,7 @@ impl Limiter {
 /// The mistakes that one node has seen.
 #[derive(Debug)]
 pub(crate) struct Mistakes {
-    /// Otherwise, only dropped messages count.
+    /// Whether all mistakes are logged. If false, only dropped messages are.
     gives_hints: bool,
     state: Mutex<State>,
     has_waiting: Notify,
@@ -142,12 +151,12 @@ pub(crate) struct Mistakes {
 
 #[derive(Debug)]
 struct State {
-    /// Separate, so that many wrong names hide no lost message.
+    /// Dropped messages have their own limiter, so that a flood of wrong names cannot hide a lost message.
     drops: Limiter,
     requests: Limiter,
     lookups: Limiter,
     has_left_out: bool,
-    /// Each with the operation that has made it.
+    /// The mistakes that wait to be logged, each with the name of its API operation, or an empty name.
     waiting: VecDeque<(Mistake, &'static str)>,
 }
 
@@ -163,7 +172,7 @@ impl Mistakes {
                 },
             ),
             requests: Limiter::new(LINES, Duration::MAX),
-            // A near match may be created later.
+            // A failed lookup is examined again after a while, because a queue with a similar name may be created later.
             lookups: Limiter::new(LOOKUPS, 5 * LOOKUPS.1),
             has_left_out: false,
             waiting: VecDeque::new(),
@@ -175,7 +184,8 @@ impl Mistakes {
         }
     }
 
-    /// Notes a request for something that does not exist. Clients delete without looking first.
+    /// Notes a request for a queue or topic that does not exist. Deletes and unsubscribes are ignored, because clients
+    /// commonly send them without checking first.
     pub(crate) fn note_missing(&self, operation: &'static str, named: Named) {
         match operation {
             "GetQueueUrl" => self.note_in(operation, Mistake::Lookup(named)),
@@ -188,19 +198,20 @@ impl Mistakes {
         self.note_in("", mistake);
     }
 
-    /// Notes that a client creates a queue, so that it was right to ask for it first.
+    /// Notes that a client creates a queue. An earlier failed `GetQueueUrl` for that queue was then no mistake.
     pub(crate) fn note_creation(&self, queue: &QueueKey) {
         let lookup = Mistake::Lookup(Named::queue(queue));
         self.state.lock().lookups.seen.remove(&lookup);
     }
 
-    /// Whether a creation has followed a recent lookup.
+    /// Whether a client has created the queue since its failed lookup was noted.
     pub(crate) fn was_created(&self, queue: &Named) -> bool {
         let lookup = Mistake::Lookup(queue.clone());
         !self.state.lock().lookups.seen.contains_key(&lookup)
     }
 
-    /// Whether a lookup that has a near match gets a line.
+    /// Decides whether a failed lookup, for which a similar name was found, is logged. If so, it counts against the rate
+    /// limit.
     pub(crate) fn admit_lookup(&self, named: Named) -> bool {
         self.state.lock().requests.admit(&Mistake::Missing(named)) == Admission::New
     }
@@ -238,7 +249,7 @@ impl Mistakes {
         }
     }
 
-    /// Waits for the next mistake, and returns it with its operation.
+    /// Waits for the next mistake to log, and returns it with the name of its API operation.
     pub(crate) async fn next(&self) -> (Mistake, &'static str) {
         loop {
             if let Some(next) = self.state.lock().waiting.pop_front() {

@@ -74,14 +74,14 @@ use crate::status::context::StatusContext;
 use crate::status::survey;
 use crate::webhooks::workers;
 
-// The predictions do not depend on Raft's crate, but must assume its times.
+// The crate `admin` predicts the impact of faults without depending on `raft`, so its copies of these timings must match.
 const _: () = {
     assert!(prediction::ELECTION_TIMEOUT_MILLIS == timing::ELECTION_TIMEOUT.released_millis());
     assert!(prediction::MAX_ROUND_TRIP_MILLIS == timing::MAX_ROUND_TRIP.released_millis());
 };
 
 const WAITING_FORWARDED: usize = 1024;
-/// Queries of peers are answered in sequence. Each peer sends one at a time.
+/// The capacity of the queue for queries from peers. It is small because each peer sends one query at a time.
 const WAITING_INSPECTIONS: usize = 8;
 
 /// A running node.
@@ -89,18 +89,18 @@ const WAITING_INSPECTIONS: usize = 8;
 pub struct Node {
     groups: Arc<Groups>,
     wal: Wal,
-    /// Why a replica of a queue group has ended.
+    /// Set to the reason when the replica of a queue group has stopped unexpectedly.
     replica_ended: watch::Receiver<Option<StopReason>>,
-    /// Writes down that the node was removed. Runs only when it is awaited.
+    /// Creates the marker file which says that the node was removed. Runs only when it is awaited, and only once.
     mark_removal: Shared<BoxFuture<'static, ()>>,
     keyring: Arc<Keyring>,
     status: Arc<StatusContext>,
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
     stop: watch::Sender<bool>,
-    /// Serves clients; ends after `stop`.
+    /// The task that serves clients. It ends after `stop` is set.
     serving: JoinSet<()>,
-    /// Background tasks and service for peers; ends when dropped.
+    /// The background tasks, including those that serve peers. They are aborted when this is dropped.
     background: JoinSet<()>,
     peer_server: PeerServer,
 }
@@ -118,7 +118,8 @@ impl StartingNode {
         Inspector(self.contexts.inspection.clone())
     }
 
-    /// Serves clients, also at the paths of a console. Those are closed unless the node's table of paths lists them.
+    /// Starts serving clients, with the additional routes of `console`. A route that the table in
+    /// `access/path_permissions.rs` does not list is closed.
     pub fn serve(self, console: axum::Router) -> Node {
         self.startup.finish(Endpoints::new(&self.contexts, console));
         self.node
@@ -131,7 +132,7 @@ impl Node {
         Ok(Node::open(world, config).await?.serve(axum::Router::new()))
     }
 
-    /// The first half of [`start`](Node::start).
+    /// The first half of [`start`](Node::start): opens the data folder and joins the peers, but serves no clients yet.
     pub fn open(
         world: AnyWorld,
         config: NodeConfig,
@@ -145,7 +146,7 @@ impl Node {
         if config.marks.contains(&FolderMark::Removed) {
             return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
         }
-        // Detects a running instance or a port in use before anything is written.
+        // These steps detect another running instance or a port in use, before anything is written.
         let peers = links(&world, &config).await?;
         let api = listen(&world, config.api).await?;
         let api = LocalhostListener::of(api, world.network()).await;
@@ -337,7 +338,7 @@ impl Node {
         replicas_of(&self.groups)
     }
 
-    /// Notifies when [these](Node::groups) may have changed.
+    /// A receiver that is notified when the [replicas](Node::groups) may have changed.
     pub fn group_news(&self) -> watch::Receiver<()> {
         self.groups.news.subscribe()
     }
@@ -365,7 +366,7 @@ impl Node {
             }
         };
         tokio::select! {
-            // The log first: its failure ends Raft as well.
+            // Check the log first, because its failure ends Raft as well, and is the real reason.
             biased;
             reason = log_failed => reason,
             ended = any_ended => match (ended, self.wal.check_files().await) {
@@ -380,7 +381,7 @@ impl Node {
                 (StopReason::Excluded(ExclusionReason::BootstrappedTwice(peer)), _) => {
                     NodeFailure::BootstrappedTwice(peer)
                 }
-                // Raft noticed the missing files first.
+                // The data folder was removed, and Raft noticed that before the log did.
                 (StopReason::Failed(_), Some(removed)) => NodeFailure::from(&removed),
                 (StopReason::Failed(reason), None) => NodeFailure::Disk(reason),
             },
@@ -392,7 +393,7 @@ impl Node {
         self.status.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Hands over the groups that this node leads, lets running requests finish, and stops.
+    /// Transfers the leadership of this node's groups to other nodes, lets running requests finish, and stops.
     pub async fn shutdown(mut self) {
         self.announce_shutdown();
         self.leave.send_replace(true);
@@ -403,7 +404,7 @@ impl Node {
                 .map(|group| group.hand_over_leadership()),
         )
         .await;
-        // The receiver lives in the serving task.
+        // Sending fails only if no task listens any more.
         let _ = self.stop.send(true);
         while self.serving.join_next().await.is_some() {}
         history_exchange::before_stop(&self.status.router).await;

@@ -21,10 +21,10 @@ use crate::message_kinds::Query;
 use crate::spread::{readings, repair};
 use crate::status::replicas::contents_in;
 
-/// Further queries about queue groups are not answered.
+/// The maximum number of queries about groups that run concurrently. Further ones get no answer.
 const MAX_GROUP_QUERIES: usize = 32;
 
-/// Serves queries until `queries` closes. Those about this node are answered one after the other.
+/// Serves queries until `queries` closes. Queries about groups run concurrently, and all others one after the other.
 pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<ForwardedRequest>) {
     let mut running = JoinSet::new();
     while let Some(ForwardedRequest {
@@ -36,7 +36,7 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
     {
         while running.try_join_next().is_some() {}
         let (node, kind) = (node.clone(), Query::of(group));
-        // An unknown query is not answered: the exchange ends, and the peer reports it.
+        // An unknown query gets no answer. Dropping `reply` ends the exchange, which the peer sees as an error.
         let answering = async move {
             let answer = match kind {
                 Some(Query::Groups) => of_groups(&node, &request).await,
@@ -110,7 +110,7 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
         GroupQuery::Names => json(&names_in(router, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
-        // Answered above, since it needs no replica.
+        // A relayed query was answered above, since it needs no local replica.
         GroupQuery::Relayed(_) => None,
     }
 }

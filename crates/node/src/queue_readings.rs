@@ -1,4 +1,6 @@
-//! Reads the state of all queues, and records it every few seconds.
+//! Reads the message counts of all queues, and records them in the history (`statistics/queue_history.rs`) every five
+//! seconds. A spread queue is partitioned over several Raft groups, and its reading includes the last known counts of all
+//! partitions.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,9 +18,9 @@ use crate::statistics::partition_readings::{GroupReadings, KnownPartition, Parti
 use crate::statistics::queue_history::{Moment, QueueReading, QueueRecord};
 use crate::statistics::queue_samples::{STEP_MILLIS, Standing};
 
-/// Queues that are read at once, which takes about a hundred microseconds: no entry is applied meanwhile.
+/// The number of queues that are read under one lock of the state. That blocks entries for about a hundred microseconds.
 const QUEUES_PER_READ: usize = 250;
-/// A record waits this long for an election to end, so that a failover leaves no gap.
+/// How long a due record waits for an election to end, so that a failover leaves no gap in the history.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(4);
 const LEADER_CHECK: Duration = Duration::from_millis(100);
 
@@ -30,7 +32,7 @@ pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<Que
     Some(reading(leader, queue.clone(), holds, now, true))
 }
 
-/// The messages of a spread queue are those of all its partitions.
+/// Builds the reading of a queue from its counts in this group. For a spread queue, the other partitions are added.
 fn reading(
     leader: &LeaderService,
     key: QueueKey,
@@ -63,7 +65,7 @@ pub(crate) fn read_all_queues(groups: &[Arc<LeaderService>]) -> Vec<QueueReading
     all
 }
 
-/// The queues of one group, in the order of their keys. Drops the counts of deleted ones.
+/// Reads the queues of one group, in the order of their keys. Also drops the traffic counters of deleted queues.
 fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     let stamp = leader.group.time().now();
     let counters = &leader.message_counters;
@@ -86,14 +88,15 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     }
 }
 
-/// Records the state of all queues until it is dropped. All nodes do so at the same times, so that the messages that
-/// passed through each of them can be added up. `has_led` is notified of each record that other replicas should get.
+/// Records the state of all queues at each multiple of [`STEP_MILLIS`], until it is dropped. All nodes record at the same
+/// times, so that their counts can be added up. `has_led` is notified after each record of a time in which this node led,
+/// which the other replicas should copy.
 pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify>) {
     let (mut leadership, step) = (leader.group.leadership(), STEP_MILLIS);
     let mut at = Millis(0);
     loop {
         let now = leader.group.time().now().0;
-        // A timer may fire a moment before the clock of the group says so.
+        // A timer may fire slightly early by the group's clock. So never record the same step twice, and round up below.
         let due = ((now / step + 1) * step)
             .max(at.0 + step)
             .min(now + 2 * step);
@@ -133,16 +136,16 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
 }
 
 impl LeaderService {
-    /// Begins the history of this run of the replica.
+    /// Begins a new *run* of the history, with a new id. A run is the time from the start of a replica until it stops.
     pub(crate) fn begin_history(&self) {
-        // The session is random, but outlasts a replica that moves away and back.
+        // The session id is random, but stays the same when a replica moves away and back, so the time is mixed in.
         let run = self.session.id().0 ^ self.group.time().now().0;
-        // The status of a replica that has just started does not show its log yet.
+        // Ask the log itself, because the status of a replica that has just started does not show it yet.
         let is_new = self.group.last_log_position() == (0, 0);
         self.queue_history.begin(run, is_new);
     }
 
-    /// Makes the next record now, because the replica stops.
+    /// Makes the next record ahead of time, because the replica is stopping.
     pub(crate) fn end_history(&self) {
         self.make_due_record();
         self.note_term();
@@ -150,7 +153,7 @@ impl LeaderService {
         self.record_queues(Millis(at), true);
     }
 
-    /// Returns whether a record was due, and this node has led since the one before.
+    /// Makes the record that is due, if any. Returns whether it made one, and this node has led since the previous record.
     fn make_due_record(&self) -> bool {
         let Some((at, term)) = self.queue_history.take_due() else {
             return false;
@@ -178,7 +181,7 @@ impl LeaderService {
             && (self.partition_readings.were_asked() || self.group.read(State::spread_count) == 0)
     }
 
-    /// Returns whether this node has led since the record before.
+    /// Records all queues for the time `at`. Returns whether this node has led since the previous record.
     fn record_queues(&self, at: Millis, is_last: bool) -> bool {
         let standing = Standing {
             has_leader: self.knows_its_queues(),
@@ -208,8 +211,8 @@ impl LeaderService {
         )
     }
 
-    /// A replica that has just started applies its log only when a leader says what is committed. Until then it may know
-    /// only some of its queues and messages.
+    /// Whether the state of this replica reflects its log. A replica that has just started applies its log only when a
+    /// leader says what is committed, and until then may know only some of its queues and messages.
     pub(crate) fn has_applied_its_log(&self) -> bool {
         let status = self.group.status();
         status.knows_committed || status.applied_index == status.last_log_index
@@ -229,14 +232,14 @@ impl LeaderService {
             .collect()
     }
 
-    /// The messages of a whole queue, of which this group holds `own`.
+    /// Adds the message counts of a spread queue's other partitions to `own`, the counts in this group.
     pub(crate) fn with_other_partitions(
         &self,
         queue: &QueueKey,
         mut own: QueueStatistics,
     ) -> QueueStatistics {
         for other in self.other_partitions(queue) {
-            // A message group can be noisy in several partitions.
+            // The same message group can be noisy in several partitions, so take the maximum and not the sum.
             let noisy_groups = own.noisy_groups.max(other.reading.holds.noisy_groups);
             own.add(&other.reading.holds);
             own.noisy_groups = noisy_groups;
@@ -244,9 +247,9 @@ impl LeaderService {
         own
     }
 
-    /// The partitions in this group.
+    /// Reads this group's partitions of all spread queues. Those with nothing to report are left out.
     pub(crate) fn read_partitions(&self) -> GroupReadings {
-        // A clone, so that no entry waits.
+        // Read a clone of the state, so that entries can be applied meanwhile.
         let (state, now) = (self.group.read(Clone::clone), self.group.time().now());
         let readings = state.spread_queues().filter_map(|(queue, _)| {
             let reading = PartitionReading {

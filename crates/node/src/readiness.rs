@@ -1,5 +1,5 @@
-//! Holds back health checks and requests until the node's file has been applied. Clients that wait for an open port,
-//! or for any answer, then find all its queues as well.
+//! Holds back health checks and requests until the queue file (`--queues`) has been applied. So a client that only waits
+//! for an open port, or for any response, also finds all queues of the file.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use tokio::time::timeout;
 use crate::config::NodeConfig;
 use crate::config::setup::{SetupProgress, SetupStage};
 
-/// What `/health` says if nothing else keeps the node from serving requests.
+/// The reason that `/health` gives while the queue file is being applied, if the node has no other problem.
 pub const FILE_IS_PENDING: &str = "the queues and topics of the file are being created";
 
-/// How far the setup of the node is. Clones share it.
+/// The progress of the node's setup. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Readiness {
     pub(crate) progress: watch::Sender<SetupProgress>,
@@ -33,7 +33,7 @@ impl Readiness {
         self.has_file && self.progress.borrow().stage == SetupStage::File
     }
 
-    /// Waits for the file, at most as long as a request may take.
+    /// Waits until the queue file has been applied, but no longer than the request timeout.
     pub(crate) async fn until_file_applied(&self) -> Result<(), &'static str> {
         let mut progress = self.progress.subscribe();
         let applied = progress.wait_for(|progress| progress.stage != SetupStage::File);

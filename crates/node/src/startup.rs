@@ -18,7 +18,7 @@ use crate::status::health;
 /// The endpoints of a node that may not have started yet.
 pub(crate) struct StartupGate {
     endpoints: OnceLock<Arc<Endpoints>>,
-    /// Closed when the start has succeeded or failed.
+    /// A channel that closes when the start has succeeded or failed.
     starting: watch::Receiver<()>,
 }
 
@@ -49,7 +49,7 @@ impl Startup {
 }
 
 impl StartupGate {
-    /// Responds to a request.
+    /// Passes a request to the node's endpoints. During the start, answers health checks, and lets other requests wait.
     pub(crate) fn answer(
         self: &Arc<Self>,
         caller: SocketAddr,
@@ -74,7 +74,7 @@ impl StartupGate {
             "/health/live" => health::live().await.into_response(),
             "/health" => unavailable("this node is reading its stored data\n"),
             _ => {
-                // Nothing is ever sent, so this ends with the start.
+                // No value is ever sent, so this wait ends when the channel closes at the end of the start.
                 let _ = self.starting.clone().changed().await;
                 match self.endpoints.get() {
                     Some(endpoints) => {

@@ -1,4 +1,9 @@
-//! Authenticates callers by their signatures and the access keys that this node knows.
+//! Authenticates callers by AWS Signature Version 4, with the access keys that this node knows.
+//!
+//! Authentication has two steps. [`Authenticator::caller_claim`] needs only the headers: it reads the claim (the access key
+//! and the time that the signature names), and rejects unknown keys before the body is read. [`Authenticator::verify`]
+//! checks the signature once the body has arrived. The signing key that is derived from a secret is cached, but only after
+//! a signature made with it has been verified.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,13 +31,14 @@ use crate::config::{Authentication, NodeConfig};
 use crate::encryption::keyring::Keyring;
 use crate::routing::router::Router;
 
-/// Service name in signatures of the `zonemq` commands. Other signers use that of SQS.
+/// The service name in the signatures of the `zonemq` commands. Other tools sign the operator's requests for `sqs`.
 const OWN_SERVICE: &str = "zonemq";
 
-/// Enough for some thousand clients, including their keys of the day before.
+/// The capacity of the cache of signing keys, which is cleared when it is full. A signing key is valid for one day, so this
+/// is enough for some thousand clients, including their keys of the day before.
 const MAX_SIGNING_KEYS: usize = 10_000;
 
-/// After this time the client is asked to retry.
+/// How long a request waits for this node to apply its log, before the client is asked to retry.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a request is rejected, in the terms of the called service.
@@ -48,45 +54,45 @@ pub(crate) struct Authenticator {
     mode: Authentication,
     root: Vec<AccessKey>,
     pub(crate) console: ConsoleSessions,
-    /// The URL that clients use, if a proxy does not forward it.
+    /// The URL that clients use and sign, for the case that a proxy changes the `Host` header or the path.
     public_url: Option<String>,
     account: String,
     region: String,
     keyring: Arc<Keyring>,
     clock: AnyClock,
     cluster: Arc<Group>,
-    /// Keys of recent callers.
+    /// The cache of the derived signing keys of recent callers.
     signing_keys: Mutex<SigningKeys>,
     logged: LogThrottle,
 }
 
-/// By credential scope, and the time at which the access key was created.
+/// Signing keys by their credential scope and the creation time of their access key.
 type SigningKeys = BTreeMap<(Scope, Millis), SigningKey>;
 
 /// The claimed identity of a caller, before the body of the request has arrived.
 pub(crate) enum CallerClaim {
     /// Identities are not checked.
     Unchecked,
-    /// The request is not signed. It came at this time.
+    /// The request is not signed. The value is its time of arrival.
     Unsigned(Now),
     /// The claim is recent, and its access key valid. The signature is still to be checked.
     Signed(Box<VerifiableClaim>),
 }
 
-/// A signature that can be checked.
+/// The claim of a signed request, with the keys that are needed to verify its signature.
 pub(crate) struct VerifiableClaim {
     claim: Claim,
     key: ValidKey,
     signing_key: SigningKey,
     /// Whether the signing key came from the cache.
     is_cached: bool,
-    /// When the request came.
+    /// When the request arrived.
     now: Now,
 }
 
 struct ValidKey {
     account: String,
-    /// Creation time: an earlier key may have had the same id.
+    /// The creation time of the key, which distinguishes it from an earlier key with the same id.
     version: Millis,
     sealed_secret: Vec<u8>,
     who: VerifiedIdentity,
@@ -131,8 +137,8 @@ impl Authenticator {
         }
     }
 
-    /// Reads who claims to make this request, and when, before its body is read: a caller without a valid key would
-    /// send it in vain.
+    /// Reads who claims to make this request, and when, from its headers. A caller without a valid key is rejected here,
+    /// before its body is read.
     pub(crate) async fn caller_claim(
         &self,
         head: &Request<Bytes>,
@@ -171,7 +177,7 @@ impl Authenticator {
     ) -> Result<Identity, Denied> {
         match caller_claim {
             CallerClaim::Unchecked => Ok(Identity::Unverified),
-            // A policy may allow anonymous callers.
+            // An unsigned request is not rejected here, because a policy may allow anonymous callers.
             CallerClaim::Unsigned(now) => Ok(self
                 .console_operator(request, now)
                 .unwrap_or(Identity::Anonymous)),
@@ -187,7 +193,7 @@ impl Authenticator {
         }
     }
 
-    /// Logs requests that `On` would reject.
+    /// With `--auth advise`, logs why `--auth on` would reject a request. Repetitions are throttled.
     fn log_rejection(&self, why: &str) {
         let why = why.lines().next().unwrap_or_default();
         if self.logged.admits(why) {
@@ -266,7 +272,7 @@ impl Authenticator {
         let public_url = self.public_url.as_deref();
         let signer = check_signature(claim, &signing_key, request, public_url, now)?;
         if let Some(scope) = scope {
-            // Only after the check: otherwise, anybody could fill the cache.
+            // The key is cached only after the check. Otherwise, anybody could fill the cache.
             let mut keys = self.signing_keys.lock();
             if keys.len() >= MAX_SIGNING_KEYS {
                 keys.clear();
@@ -281,7 +287,7 @@ impl Authenticator {
         })
     }
 
-    /// Requests of the operator's console count as the root user.
+    /// Returns the root user's identity if the request comes from a page of the console with a valid session.
     fn console_operator(&self, request: &Request<Bytes>, now: Now) -> Option<Identity> {
         let is_call = self.console.is_call(request.headers(), now);
         let root = self.root.first().filter(|_| is_call)?;
@@ -323,7 +329,7 @@ impl Authenticator {
         }
         let stored = match stored.filter(|it| it.status == KeyStatus::Active) {
             Some(stored) => stored,
-            // The key may just have been created or enabled.
+            // The local replica may lag, and the key may just have been created or enabled.
             None => ask_leader(id, router).await?.ok_or_else(unknown_key)?,
         };
         match stored.status {
@@ -380,7 +386,7 @@ pub(crate) fn read_claim(head: &Request<Bytes>, now: Now) -> Result<Option<Claim
     Ok(claim)
 }
 
-/// The client may have a valid key, and should retry.
+/// A rejection that asks the client to retry, since this node cannot tell yet whether its key is valid.
 fn try_again(why: &str) -> Denied {
     Denied {
         denial: Denial::Undecided,
@@ -388,7 +394,7 @@ fn try_again(why: &str) -> Denied {
     }
 }
 
-/// The key does not exist, or is disabled.
+/// The rejection for an access key that does not exist or is disabled.
 pub(crate) fn unknown_key() -> Denied {
     Denied {
         denial: Denial::UnknownKey,
@@ -403,7 +409,7 @@ pub(crate) fn check_signature(
     public_url: Option<&str>,
     now: Now,
 ) -> Result<Signer, Denied> {
-    // The service that will decode the request.
+    // The signature must name the service that will decode the request.
     let service = if CallerIdentity::is_asked(request) {
         "sts"
     } else if zonemq_cloudwatch::is_asked(request) {
@@ -418,8 +424,7 @@ pub(crate) fn check_signature(
     signer.map_err(to_denied)
 }
 
-/// The caller as reported to the leader, if its signature was checked. Unverified callers are reported for some
-/// changes only.
+/// Describes the caller for the leader, which evaluates the access policies. Returns `None` if signatures are not checked.
 pub(crate) fn verified_caller(
     identity: Identity,
     transport: Transport,
@@ -444,7 +449,8 @@ pub(crate) fn verified_caller(
     })
 }
 
-/// A node that has just started has an old state until it has applied its log.
+/// Waits until this node's replica is complete, and has applied the entries that its log holds now. Until then, a node that
+/// has just started has outdated access keys.
 async fn catch_up(group: &Group) -> Result<(), Denied> {
     let had = group.status().last_log_index;
     let applied = group.wait_for(|now| now.copy == CopyState::Complete && now.applied_index >= had);

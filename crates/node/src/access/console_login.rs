@@ -1,4 +1,4 @@
-//! `/console/enter`: a link of `zonemq console` starts a session of the operator in a browser.
+//! `/console/enter`: starts an operator's session in a browser, from a login link that `zonemq console` has printed.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use zonemq_queue::cluster::requester::Transport;
 use super::context::AccessContext;
 use super::local_request::is_this_machine;
 
-/// `GET /console/enter?pass=…`
+/// `GET /console/enter?pass=…`: exchanges the token of a login link for a session cookie, and redirects to the console.
 pub(crate) async fn log_in(
     State(node): State<Arc<AccessContext>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,

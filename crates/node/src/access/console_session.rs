@@ -1,5 +1,8 @@
-//! Sessions of the console: a link of `zonemq console` gives the browser a cookie, which counts as the operator for
-//! twelve hours.
+//! Login sessions of the web console.
+//!
+//! `zonemq console` prints a link with a "pass": a token with an expiry time, authenticated with the cluster key. A browser
+//! that opens the link gets another pass as a cookie, with which it counts as the operator for twelve hours. Nodes store
+//! nothing about sessions, so a cookie is valid on every node.
 
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, Method};
@@ -10,7 +13,7 @@ use super::request_time::Now;
 const COOKIE_NAME: &str = "zonemq-console";
 const COOKIE_SECONDS: u64 = 12 * 3_600;
 
-/// Issues and checks the cookies, with each cluster key.
+/// Checks login links and cookies against every cluster key, and issues cookies with the first key.
 #[derive(Debug)]
 pub(crate) struct ConsoleSessions {
     links: Vec<Passes>,
@@ -26,7 +29,7 @@ impl ConsoleSessions {
         }
     }
 
-    /// The cookie for a browser that has opened a valid link.
+    /// Returns the `Set-Cookie` value for a browser that presents the pass of a login link, if that pass is valid.
     pub(crate) fn open(&self, link: &str, now: Now) -> Option<String> {
         let is_good = |now| admits(&self.links, link, now);
         let now = now.when(|now| is_good(now.0));
@@ -37,16 +40,17 @@ impl ConsoleSessions {
         ))
     }
 
-    /// Whether a page of the console made this call. Pages on other ports of this machine send the cookie as well,
-    /// but with their own origin.
+    /// Whether a page of the console made this call, with a valid cookie. The origin is checked too, because pages on other
+    /// ports of the same host also send the cookie.
     pub(crate) fn is_call(&self, headers: &HeaderMap, now: Now) -> bool {
         let page = text(headers, ORIGIN.as_str()).and_then(|page| page.split_once("://"));
         let is_own_page = page.is_some_and(|(_, host)| text(headers, HOST.as_str()) == Some(host));
         is_own_page && self.has_cookie(headers, now)
     }
 
-    /// Whether the operator's browser reads something, which changes nothing. Such requests have no `Origin`. Other
-    /// pages cannot read the response, and are rejected if the browser reports them.
+    /// Whether this is a `GET` with a valid cookie and no `Origin`, as a browser sends when it loads the console. Such a
+    /// request changes nothing. Pages of other sites cannot read the response, and their requests are rejected if the
+    /// browser marks them in `Sec-Fetch-Site`, unless they are navigations.
     pub(crate) fn is_read(&self, method: &Method, headers: &HeaderMap, now: Now) -> bool {
         let is_navigation = text(headers, "sec-fetch-mode") == Some("navigate");
         let site = text(headers, "sec-fetch-site");

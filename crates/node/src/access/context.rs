@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the access checks and the console's login use.
 
 use std::sync::Arc;
 

@@ -9,8 +9,8 @@ use std::net::{IpAddr, SocketAddr};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Uri, header};
 
-/// Only deliveries of topics have this header, including those of other clusters on this machine. They may have been
-/// caused from anywhere.
+/// A header that only deliveries of SNS topics have, including those of other clusters on this machine. A delivery is not
+/// local, because a caller anywhere may have caused it.
 const TOPIC_HEADER: &str = "x-amz-sns-message-type";
 /// Headers that proxies add, besides those that begin with `x-forwarded-`.
 const PROXY_HEADERS: [&str; 9] = [
@@ -55,7 +55,7 @@ pub(crate) fn check_local(
     }
 }
 
-/// Rejects requests that were forwarded for somebody else.
+/// Rejects requests that were made on behalf of another caller: by a proxy, or as the delivery of a topic.
 pub(crate) fn check_direct(headers: &HeaderMap) -> Result<(), NotLocal> {
     if headers.contains_key(TOPIC_HEADER) {
         return Err(NotLocal::Topic);

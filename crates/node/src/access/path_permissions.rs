@@ -16,7 +16,7 @@ use crate::config::ClockCommand;
 use crate::http::refusal::Refusal;
 use crate::sns_signatures::key::PATH_PREFIX;
 
-/// Far more than any of these paths needs.
+/// The maximum size of a body that is read to check its signature. No path needs nearly as much.
 const MAX_BODY_BYTES: usize = 2 << 20;
 pub(crate) const ADVANCE: &str = "/admin/clock/advance";
 const HOW_TO_SIGN: &str = "The `zonemq` commands sign their requests if they find the cluster key: set \
@@ -40,7 +40,8 @@ pub(crate) fn is_own_path(path: &str) -> bool {
     OWN_PREFIXES.iter().any(|own| path.starts_with(own))
 }
 
-/// Whether such a path only begins with the same letters as one of the node, as that of a bucket `healthcare` does.
+/// Whether a path for which [`is_own_path`] holds merely begins with the same letters as one of the node's paths, as that
+/// of an S3 bucket `healthcare` does.
 pub(crate) fn only_resembles_own_path(path: &str) -> bool {
     !path.starts_with(PATH_PREFIX)
         && PATHS
@@ -51,7 +52,7 @@ pub(crate) fn only_resembles_own_path(path: &str) -> bool {
 /// Access level of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Public. The path reveals nothing about queues and messages.
+    /// Anybody may use the path. It reveals no messages.
     Public,
     /// Requires the link that `zonemq console` prints.
     ConsoleLink,
@@ -60,7 +61,7 @@ pub(crate) enum Access {
     /// Requires the operator's signature or the console's session cookie. If clients need not sign, callers on the
     /// node's own machine are also allowed.
     OperatorOrLocal,
-    /// The same if clients need not sign. Otherwise it requires the operator's signature.
+    /// Like `OperatorOrLocal` if clients need not sign. Otherwise like `Operator`: the console's cookie is not enough.
     OperatorIfClientsSign,
 }
 
@@ -161,19 +162,20 @@ pub(crate) async fn check(
     }
 }
 
-/// Simulated clients run on no machine, and advance the clock.
+/// Whether the configuration opens an operator's path to all callers. That is so for the clock in the simulator, whose
+/// clients advance it from other simulated hosts.
 fn is_public(node: &AccessContext, path: &str) -> bool {
     path == ADVANCE && node.config.clock_command == ClockCommand::FromAnywhere
 }
 
-/// Accepts a request with the operator's signature.
+/// Accepts only a request with the operator's signature, and returns it with its body.
 async fn check_signed(
     node: &AccessContext,
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {
     let (head, body) = request.into_parts();
     let head = Request::from_parts(head, Bytes::new());
-    // Bodies of other callers are not read.
+    // The body is read only if the request names the root access key. Any other request fails the check anyway.
     let body = if node.authenticator.names_operator(&head) {
         let body = to_bytes(body, MAX_BODY_BYTES).await;
         body.map_err(|_| "the request is too long or incomplete".to_owned())?
@@ -185,7 +187,7 @@ async fn check_signed(
     checked.map(|()| request.map(Body::from))
 }
 
-/// The same, with a refusal that says what to do.
+/// Like [`check_signed`], but the error also explains how to sign.
 async fn require_signed(
     node: &AccessContext,
     request: Request<Body>,
@@ -207,7 +209,8 @@ async fn check_operator_or_local(
     {
         return Ok(request);
     }
-    // A browser sends the forms of any site from this machine or network. Other sites cannot read a response.
+    // Any web page can make a browser on this machine or network submit a form, so changes must pass the origin check or be
+    // signed. Reads are safe, because other sites cannot see the response.
     if !method.is_safe()
         && let Err(error) = node.origin_check.check(uri, headers)
     {

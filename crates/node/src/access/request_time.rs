@@ -1,14 +1,14 @@
 //! The time for checking signatures and console links.
 //!
-//! The clock of a machine may be wrong. Queue time is the same on all nodes, but it adjusts by at most 86
-//! seconds a day, and never goes back. Either may be wrong while the other is right, so a timestamp is accepted if it
-//! is valid by one of them.
+//! A node has two clocks. The machine's clock may be set wrongly. Queue time, the replicated clock of the state machine, is
+//! the same on all nodes, but it corrects itself by at most 86 seconds a day, and never goes back. Either may be wrong
+//! while the other is right, so a timestamp is accepted if it is valid by one of them.
 
 use zonemq_raft::Group;
 use zonemq_signature::{Claim, UnixSeconds};
 use zonemq_world::Clock;
 
-/// The current time by two clocks.
+/// The current time according to both the machine's clock and queue time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Now {
     machine: UnixSeconds,
@@ -26,24 +26,24 @@ impl Now {
         }
     }
 
-    /// The timestamp for a signature that another node checks, since it knows queue time as well.
+    /// The timestamp with which to sign a request to another node. Queue time is preferred, since both nodes share it.
     pub(crate) fn for_signature(self) -> UnixSeconds {
         self.queues.unwrap_or(self.machine)
     }
 
-    /// The time at which a claim is valid, if there is one.
+    /// The reading of the clock by which the claim's timestamp is valid, or of the machine's clock if there is none.
     pub(crate) fn for_claim(self, claim: &Claim) -> UnixSeconds {
         self.when(|now| claim.check_time(now).is_ok())
     }
 
-    /// The time for which the condition holds; the machine's clock if it holds for neither.
+    /// Returns queue time if the condition holds only for it, and the machine's time otherwise.
     pub(crate) fn when(self, is_so: impl Fn(UnixSeconds) -> bool) -> UnixSeconds {
         let is_right = |time: &UnixSeconds| !is_so(self.machine) && is_so(*time);
         self.queues.filter(is_right).unwrap_or(self.machine)
     }
 }
 
-/// Without queue time.
+/// A reading of the machine's clock alone, without queue time.
 impl From<UnixSeconds> for Now {
     fn from(machine: UnixSeconds) -> Now {
         Now {

@@ -34,13 +34,13 @@ use crate::secrets::cluster_secrets::ensure_key;
 
 const KEYS: &str = "/admin/keys";
 const POLICY: &str = "/admin/policy";
-/// For an id, a user name or an encrypted secret.
+/// The maximum length of a key's id, user name, account or encrypted secret.
 const MAX_FIELD_BYTES: usize = 512;
-/// The same limit as in IAM.
+/// The maximum length of an access key's policy, as in IAM.
 const MAX_POLICY_BYTES: usize = 6_144;
 
-/// How long after its request a new key stops waiting for the queue groups. Long enough for a detour around a cut link
-/// and a transfer of leadership, and shorter than `zonemq keys` waits.
+/// How long a request that creates or enables a key waits for the queue groups to learn of it. That is long enough for a
+/// detour around a cut link and a transfer of leadership, and shorter than the timeout of `zonemq keys`.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(13);
 
 fn queue_of(question: &PolicyQuestion) -> QueueKey {
@@ -72,7 +72,7 @@ async fn explain(
     Ok(explanation.ok_or_else(|| Refusal::not_found("there is no such queue"))? + "\n")
 }
 
-/// `None` if the queue does not exist.
+/// Explains an access decision from the state of a local replica. Returns `None` if the queue does not exist.
 pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> Option<String> {
     let queue = queue_of(&question);
     let by = Requester {
@@ -216,7 +216,7 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), R
     node.router.execute(command, None).await??;
     let spreading = node.router.spread_cluster_changes();
     if !revokes {
-        // A new key exists even if a group is down, and the client must show its secret.
+        // A timeout is no error here: the new key exists even if a group is down, and the client must show its secret.
         let _ = timeout_at(deadline, spreading).await;
         return Ok(());
     }
@@ -227,7 +227,7 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), R
     })
 }
 
-/// Rejects an invalid policy.
+/// Rejects a policy that is invalid, too long, or not yet supported by all nodes.
 async fn check_policy(node: &AdminContext, policy: &str) -> Result<(), Refusal> {
     if policy.len() > MAX_POLICY_BYTES {
         let why = format!("the policy is longer than {MAX_POLICY_BYTES} bytes");

@@ -22,28 +22,29 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
-/// The limit of a request.
+/// The maximum number of messages in one request.
 const MAX_MESSAGES: usize = 100;
 
-/// The messages of a request.
+/// The body of a request: the messages that the operator has chosen.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Chosen {
-    /// Their ids.
+    /// The message ids in their printed form.
     messages: Vec<String>,
 }
 
-/// The result. Stable: tools read it.
+/// The response of `/return`. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(crate) struct Returned {
-    /// Messages that were returned. All others are hidden or gone, or the queue from which they came is.
+    /// The number of messages that were returned. The others are not visible or no longer exist, or their source queue is
+    /// gone.
     returned: u64,
 }
 
-/// The result. Stable: tools read it.
+/// The response of `/delete`. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(crate) struct Deleted {
-    /// Messages that were deleted. The queue did not hold the others.
+    /// The number of messages that were deleted. The queue did not hold the others.
     deleted: usize,
 }
 
@@ -51,17 +52,19 @@ pub(crate) struct Deleted {
 struct Found {
     queue: QueueKey,
     messages: Vec<(MessageKey, MessageId)>,
-    /// Set if others were not found, and may be in these partitions.
+    /// Set if some messages were not found, but may be in partitions of a spread queue that are unavailable.
     doubt: Option<Doubt>,
 }
 
+/// The number of messages that were not found, and the unavailable partitions that may hold them.
 struct Doubt {
     not_found: usize,
     left_out: LeftOut,
 }
 
 impl Doubt {
-    /// Status 200 would say that the queue does not hold the other messages. Repeating the request is harmless.
+    /// The 503 response for a partial result. Status 200 would say that the queue does not hold the other messages.
+    /// Repeating the request is harmless.
     fn refusal(&self, verb: &str, done: u64) -> Refusal {
         let Doubt {
             not_found,
@@ -126,7 +129,7 @@ pub(crate) async fn delete_messages(
 }
 
 impl Chosen {
-    /// Searches the available partitions of the queue. `verb` says what is to be done, for a refusal.
+    /// Looks for the messages in the available partitions of the queue. `verb` names the action in a refusal.
     async fn find(
         &self,
         node: &AdminContext,
@@ -168,7 +171,7 @@ impl Chosen {
             left_out,
         });
         match doubt {
-            // A command without messages would go to the home, which may be down.
+            // Refuse here, because a command without messages would go to the queue's home group, which may be down.
             Some(doubt) if messages.is_empty() => Err(doubt.refusal(verb, 0)),
             doubt => Ok(Found {
                 queue,
@@ -189,7 +192,7 @@ fn unexpected(outcome: &Outcome) -> Refusal {
     Refusal::internal(format!("unexpected reply: {outcome:?}"))
 }
 
-/// The places of those messages that the queue holds.
+/// Finds the given messages in a local replica of the queue, and returns the key and id of each one that it holds.
 pub(crate) async fn keys_in(
     node: &AdminContext,
     replica: Arc<LeaderService>,

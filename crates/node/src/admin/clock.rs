@@ -14,7 +14,8 @@ use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::http::refusal::Refusal;
 use crate::routing::router::Router;
 
-/// The clock cannot be set back, and advancing it may expire all messages: only test nodes allow it.
+/// The route of the clock. Only test nodes allow it, because advancing the clock may expire all messages, and cannot be
+/// undone.
 pub(crate) fn routes(command: ClockCommand, router: &Router) -> axum::Router {
     let path = match command {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(advance),

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the operator's endpoints in this folder use.
 
 use std::sync::Arc;
 

@@ -22,7 +22,8 @@ use crate::membership::destroyed;
 use crate::status::survey;
 
 const RECOVER: &str = "/admin/recover";
-/// Tells programs that no data is lost: this node has all data (`complete`), or a leader sends it (`being-filled`).
+/// A response header that tells programs that no recovery is needed: this node has all data (`complete`), or a leader is
+/// sending it (`being-filled`).
 const NOTHING_LOST: &str = "zonemq-nothing-lost";
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
@@ -33,7 +34,7 @@ pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
         .with_state(node.clone())
 }
 
-/// `GET /admin/diagnosis`, with the names of the queues that are unavailable.
+/// `GET /admin/diagnosis`: asks all nodes for their state, and reports which groups and queues are unavailable.
 async fn diagnosis(State(node): State<Arc<AdminContext>>) -> Json<Diagnosis> {
     Json(diagnose(&survey::ask_all(&node.status).await))
 }
@@ -63,7 +64,8 @@ async fn recover_cluster(
     Json(plan.for_any_release()).into_response()
 }
 
-/// The cluster's own group comes first: only its leader knows all nodes, and so all replicas of the other groups.
+/// Carries out the steps of a plan that are possible now, and returns the failures. Other steps wait until the cluster's
+/// own group has a leader: only that leader knows all nodes, and so all replicas of the other groups.
 async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan
         .diagnosis
@@ -106,7 +108,8 @@ async fn recover(
     Json(RecoverFrom { from }): Json<RecoverFrom>,
 ) -> Response {
     let mut results = vec![node.groups.cluster().recover_from(from).await];
-    // If the cluster's own group refuses, the operator has named the wrong node.
+    // Recover the queue groups only if the cluster's own group has succeeded or lost nothing. After any other error, the
+    // operator has probably named the wrong node.
     if results
         .iter()
         .filter_map(|it| it.as_ref().err())
@@ -120,7 +123,7 @@ async fn recover(
             .recovery
             .send_replace(Some((Instant::now(), from)));
     }
-    // The gravest result counts.
+    // Report one result for all groups: a real error before a success, and a success before "nothing was lost".
     let gravest = results.into_iter().max_by_key(|result| match result {
         Err(RecoveryError::Whole) => 0,
         Err(RecoveryError::Led(_)) => 1,

@@ -26,12 +26,12 @@ use crate::http::url_query::text_in;
 use crate::mistakes::Mistake;
 
 const RESET: &str = "/admin/reset";
-/// The bridge to `MiniStack` drops the events that are under way.
+/// The path at which the bridge to `MiniStack` drops the events that it has not delivered yet.
 const RESET_OF_BRIDGE: &str = "/_zonemq/reset";
 const SCRIPTS_DO_NOT_RUN: &str = "a reset has deleted the queues and topics of the init scripts, and does not run these again, \
                                   whatever /_localstack/init says: ?recreate creates only those of --queues";
 
-/// Only test nodes allow it, as they allow to advance the clock.
+/// The route of the reset. It is allowed on the same test nodes that allow advancing the clock.
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
     let path = match node.config.clock_command {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(reset),
@@ -61,7 +61,7 @@ async fn reset(
     let resetting = async {
         node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
-        // While no queue exists, so that no earlier event reaches a new one.
+        // Reset the bridge while no queue exists, so that no earlier event reaches a newly created queue.
         let of_bridge = match Forwarding::of_bridge(&node) {
             Some(bridge) => bridge.ask(Method::POST, RESET_OF_BRIDGE).await,
             None => Ok(None),
@@ -111,7 +111,7 @@ async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(
             .ask(Method::POST, path)
             .await
             .map_err(Refusal::unavailable)?;
-        // LocalStack answers the paths of the others with an empty 200.
+        // LocalStack answers the reset paths of the other emulators with an empty 200, which is no success.
         if answer.is_some_and(|it| it.is_object() || path.starts_with("/_localstack/")) {
             return Ok(());
         }

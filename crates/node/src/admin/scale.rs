@@ -1,5 +1,5 @@
-//! `/admin/scale` turns queue groups on, and `/admin/queues/{name}/spread` spreads one queue. Neither can be undone, so
-//! both need the operator's signature.
+//! `/admin/scale` turns on queue groups, which divide the queues among several Raft groups. `/admin/queues/{name}/spread`
+//! partitions one queue over all of these groups. Neither can be undone, so both need the operator's signature.
 
 use std::sync::Arc;
 
@@ -40,9 +40,9 @@ fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
     }
 }
 
-/// Brings this node up to date, and checks that all nodes know spread queues.
+/// Brings this node's replica up to date, and checks that the cluster's rules version supports spread queues.
 async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
-    // In a new cluster, this waits until the rules are settled.
+    // In a new cluster, this waits until the rules version has been agreed.
     node.router
         .rules_support(RulesVersion::supports_spread_queues)
         .await;
@@ -54,7 +54,7 @@ async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
     Err(Refusal::conflict(why))
 }
 
-/// `POST /admin/scale`. It can be repeated.
+/// `POST /admin/scale`: creates the queue groups if there are none, and sets which queues are spread. It is idempotent.
 async fn scale(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,

@@ -1,5 +1,9 @@
-//! Finds the queues that the ARNs in a request mean. A queue that a file of ElasticMQ defines is found by its name alone,
-//! so an ARN with that name means it, unless a queue with exactly this ARN exists, or the caller may yet create one.
+//! Resolves the queue ARNs inside a request, for compatibility with ElasticMQ.
+//!
+//! ElasticMQ identifies a queue by its name alone, whatever the account and region. So if the node was started with a
+//! configuration file of ElasticMQ, an ARN with the name of one of the file's queues refers to that queue. There are two
+//! exceptions: a queue with exactly this ARN exists, or the ARN is in the caller's own account, which is not the default
+//! account, so that the caller may still create that queue.
 
 use zonemq_queue::command::{Command, CommandError};
 use zonemq_queue::ids::QueueKey;
@@ -10,15 +14,16 @@ use zonemq_queue::topics::endpoint::Endpoint;
 use super::context::ApiContext;
 use crate::routing::router::Unavailable;
 
-/// Whether the node's file stands for queues of this name. Where callers must sign, names are as strict as in AWS.
+/// Whether the queue's name alone identifies a queue of the ElasticMQ file. Never true if callers must sign their requests:
+/// names are then as strict as in AWS.
 pub(super) fn is_found_by_name(node: &ApiContext, queue: &QueueKey) -> bool {
     node.defaults.found_by_name.contains(&queue.name) && !node.authenticator.requires_signatures()
 }
 
-/// Replaces the ARNs in a command by those of the queues that they mean.
+/// Replaces each ARN in a command that refers to a queue of the ElasticMQ file by that queue's real key.
 pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<(), Unavailable> {
     let (owner, queues) = named_by_arn(command);
-    // Only the file's account cannot have a queue of its own with such a name.
+    // Any account but the default one may create its own queue of such a name later, so its ARNs are left alone.
     let owner = owner.filter(|account| **account != node.defaults.account);
     for queue in queues {
         let of_file = node.default_queue(&queue.name);
@@ -35,7 +40,7 @@ pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<
     Ok(())
 }
 
-/// The account of the queue or topic that stores some ARNs, and these ARNs.
+/// The account of the queue or topic that will store some ARNs, if any, and the queues that these ARNs name.
 type Arns<'c> = (Option<&'c String>, Vec<&'c mut QueueKey>);
 
 pub(super) fn named_by_arn(command: &mut Command) -> Arns<'_> {

@@ -1,4 +1,9 @@
-//! Executes the commands of clients with the behaviour of their queue or topic.
+//! Chaos: makes the rare but legal behaviours of SQS and SNS happen on purpose, so that tests of applications meet them.
+//!
+//! A queue or topic has at most one [`Behaviour`] at a time, such as duplicates, reordering, redelivery after a delete,
+//! empty polls, failed batch entries or server errors. This module produces them in front of the router, by changing
+//! commands and replies and by issuing ordinary commands of its own. The state machine knows nothing of chaos. The
+//! [`Ledger`] decides whether a request is affected, and records what was done.
 
 use std::time::Duration;
 
@@ -16,13 +21,14 @@ use crate::fault_injection::chaos::Chaos;
 use crate::fault_injection::chaos::ledger::{Ledger, Request, Target, fingerprint};
 use crate::routing::router::{Router, Unavailable};
 
-/// Marks the receive count in the receipt handle of a copy, so that both copies have their own handles.
+/// A bit that is set in the receive count of a duplicate's receipt handle, so that it differs from the original's handle.
 const COPY: u32 = 1 << 31;
-/// How long a single message waits for another one that can overtake it.
+/// How long the behaviour `reorder` waits for a second message that can overtake the only one in a response.
 const OVERTAKING: Duration = Duration::from_millis(100);
 
 type Executed = Result<Reply, Unavailable>;
 
+/// The ledger's key for a queue or topic.
 fn target(is_topic: bool, account: &str, name: &str) -> Target {
     Target {
         is_topic,
@@ -31,7 +37,7 @@ fn target(is_topic: bool, account: &str, name: &str) -> Target {
     }
 }
 
-/// The request, if chaos can change its command.
+/// Describes a command for the ledger. Returns `None` if chaos never changes such a command.
 fn request_of(command: &Command, operation: &'static str) -> Option<Request> {
     let of_queue = |queue: &QueueKey| target(false, &queue.account, &queue.name);
     let body = |message: &NewMessage| fingerprint(&message.content.body);
@@ -71,7 +77,8 @@ fn deleted_by(command: &Command) -> Option<Target> {
     }
 }
 
-/// The handle of a copy works like that of the original, also after the fault has ended.
+/// Turns the receipt handles of duplicates in a command back into those of the originals, and notes their use in the
+/// ledger. So a duplicate's handle works even after the behaviour has ended.
 fn unmark_copies(command: &mut Command, ledger: &mut Ledger) {
     let unmark = |handle: &mut ReceiptHandle| {
         handle.receive_count &= !COPY;
@@ -108,7 +115,7 @@ fn outcome_of(messages: Vec<Notified>) -> Outcome {
     Outcome::Received(messages.into_iter().map(|it| it.message).collect())
 }
 
-/// Whether a message can be delivered this often before it becomes a dead letter.
+/// Whether the queue's redrive policy lets a message be received `deliveries` times before it becomes a dead letter.
 fn allows_deliveries(queue: &QueueDescription, deliveries: u32) -> bool {
     let policy = queue.attributes.redrive_policy.as_ref();
     policy.is_none_or(|policy| policy.max_receive_count >= deliveries)
@@ -166,13 +173,13 @@ impl Chaos {
     }
 }
 
-/// A request on its way.
+/// One client request that is being executed under chaos.
 struct Call<'c> {
     chaos: &'c Chaos,
     router: &'c Router,
     by: Option<&'c Requester>,
     request: Request,
-    /// The behaviour of its queue or topic.
+    /// The active behaviour of the request's queue or topic.
     behaviour: Option<Behaviour>,
 }
 
@@ -181,13 +188,13 @@ impl Call<'_> {
         self.router.execute_borrowed(command, self.by).await
     }
 
-    /// Counts a chance of a behaviour, and returns whether it is on.
+    /// Counts an opportunity for `behaviour` in the ledger, and returns whether that behaviour is active.
     fn chance(&self, behaviour: Behaviour) -> bool {
         self.chaos.locked().ledger.counts(behaviour).chances += 1;
         self.behaviour == Some(behaviour)
     }
 
-    /// `None` if that fails, in which case the client's own command gets the error.
+    /// Reads a queue's attributes and counts. Returns `None` on any error, which the client's own command then reports.
     async fn describe(&self, queue: &QueueKey) -> Option<Box<QueueDescription>> {
         match self
             .execute(&Command::GetQueueAttributes {
@@ -213,7 +220,8 @@ impl Call<'_> {
         .await
     }
 
-    /// Fails the last entry, so that a client that sends it again keeps the order of a FIFO queue.
+    /// Executes a batch of sends or publishes, and may fail one entry. That is always the last entry, so that a client
+    /// which sends it again keeps the order of a FIFO queue.
     async fn batch(&self, command: &Command) -> Executed {
         if !self.chance(self.request.failing_entries())
             || !self.chaos.locked().ledger.fail_last_entry(&self.request)
@@ -231,7 +239,7 @@ impl Call<'_> {
             ),
             _ => {}
         }
-        // Without another entry, only the existence of the queue or topic is checked.
+        // If no entry is left, only check that the queue or topic exists.
         let rest = match rest {
             Command::SendMessages { queue, messages } if messages.is_empty() => {
                 Command::GetQueueUrl { queue }
@@ -258,6 +266,7 @@ impl Call<'_> {
         }))
     }
 
+    /// Executes a receive from a standard queue, which may return nothing, be reordered, or contain a duplicate.
     async fn receive(&self, queue: &QueueKey, command: &Command) -> Executed {
         let &Command::ReceiveMessages {
             max_messages,
@@ -327,8 +336,8 @@ impl Call<'_> {
         Ok(Ok(outcome_of(messages)))
     }
 
-    /// The queue, if chaos can take a message out of a response and release it. That uses up a receive, and the message
-    /// must still get a delivery and a retry.
+    /// Returns the queue's description if chaos may withhold a received message from the client and release it. That uses
+    /// up one receive, and the redrive policy must still allow a delivery and a retry.
     async fn can_hold(
         &self,
         queue: &QueueKey,
@@ -340,8 +349,9 @@ impl Call<'_> {
         (allows_deliveries(&now, 3) && is_hidden).then_some(now)
     }
 
-    /// If this fails, the message returns after its visibility timeout. The receive is hidden from the client, unless a
-    /// redrive policy counts it: then the client must see when its last attempt has come.
+    /// Withholds a received message from the client, and makes it visible again. If that fails, the message returns after
+    /// its visibility timeout. The extra receive is left out of the receive count that the client sees, unless a redrive
+    /// policy counts it (`is_counted`): then the client must be able to tell when its last attempt has come.
     async fn hold(&self, queue: &QueueKey, handle: ReceiptHandle, is_counted: bool) {
         if !is_counted {
             self.chaos.locked().ledger.hold(&handle);
@@ -349,14 +359,14 @@ impl Call<'_> {
         let _ = self.release(queue, vec![handle]).await;
     }
 
-    /// Leaves the last message of a full response for a later one. Returns whether it has.
+    /// Tries to make room for a duplicate in a full response, by releasing its last message. Returns whether it did.
     async fn make_room(
         &self,
         queue: &QueueKey,
         messages: &mut Vec<Notified>,
         visibility_timeout: Option<Seconds>,
     ) -> bool {
-        // The first of the new messages is the one that is copied.
+        // The first message that is received for the first time gets duplicated. If all are such, that is not the last one.
         let are_new = messages.iter().all(|it| it.message.receive_count == 1);
         let is_allowed = are_new
             && self
@@ -370,7 +380,7 @@ impl Call<'_> {
         is_allowed
     }
 
-    /// Receives another message to deliver in the place of this one, which is released then.
+    /// Receives another message to deliver instead of `held`, and releases `held`. Returns `None` if that is not possible.
     async fn overtaker(
         &self,
         queue: &QueueKey,
@@ -397,7 +407,8 @@ impl Call<'_> {
         Some(other)
     }
 
-    /// Lets first deliveries return instead of deleting them.
+    /// Deletes messages. Under the behaviour `redelivery`, a message may be made visible again instead after its first
+    /// delivery, while the client is told that the delete succeeded.
     async fn delete(&self, queue: &QueueKey, handles: &[ReceiptHandle]) -> Executed {
         let may_return = self.behaviour == Some(Behaviour::Redelivery)
             && self

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the handlers of SQS, SNS and CloudWatch requests use.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(crate) struct ApiContext {
 }
 
 impl ApiContext {
-    /// The queue of this name in the default account and region.
+    /// The key of the queue with this name in the default account and region.
     pub(crate) fn default_queue(&self, name: &str) -> QueueKey {
         QueueKey {
             account: self.defaults.account.clone(),

@@ -20,7 +20,8 @@ use crate::body_memory::large_size;
 use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
 
-/// A call that had no effect, and whose queue may not exist.
+/// A call that failed without effect, possibly because its queue does not exist. The call is kept, so that the handler can
+/// look for the queue elsewhere, or explain the error.
 pub(crate) struct Missed {
     pub(crate) queue: QueueKey,
     pub(crate) call: Call,
@@ -28,7 +29,7 @@ pub(crate) struct Missed {
 }
 
 impl Missed {
-    /// Notes it as a mistake of the client.
+    /// Reports a missing queue as a mistake of the client, for a hint in the log.
     pub(super) fn note(&self, node: &ApiContext) {
         if self.error == CommandError::QueueDoesNotExist {
             let mistakes = &node.groups.of_cluster().mistakes;
@@ -36,13 +37,13 @@ impl Missed {
         }
     }
 
-    /// The response with the error of the leader.
+    /// Encodes the leader's error as the response.
     pub(crate) fn into_response(self, request_id: &str) -> Response<Bytes> {
         self.call.answer(Some(Err(self.error)), request_id)
     }
 }
 
-/// Executes a call, and encodes its reply, unless its queue may be missing.
+/// Executes a call, and encodes its reply. Returns [`Missed`] instead if the call's queue may not exist.
 pub(crate) fn answer(
     node: &ApiContext,
     caller: IpAddr,
@@ -53,7 +54,7 @@ pub(crate) fn answer(
     answer_under(node.config.chaos(), node, caller, call, by, request_id)
 }
 
-/// Executes a call as [`answer`] does, under this chaos or under none.
+/// Executes a call as [`answer`] does, but with the given chaos instead of the node's. `None` bypasses chaos.
 pub(super) async fn answer_under(
     chaos: Option<&Chaos>,
     node: &ApiContext,
@@ -136,7 +137,8 @@ pub(super) async fn answer_under(
     }
     drop(command);
     Ok(match reply {
-        // The leader's error has no details, since every release must understand it.
+        // The leader's error has no details, because nodes of every release must be able to decode it. So ask the local
+        // disk monitor for the explanation.
         Ok(Err(CommandError::StorageFull)) => {
             let rejection = node.disk_monitor.latest_rejection_message().await;
             call.unavailable(&rejection, request_id)
@@ -146,7 +148,7 @@ pub(super) async fn answer_under(
     })
 }
 
-/// Encodes a reply, once there is memory for that.
+/// Encodes a reply as a response. If escaping will enlarge it much, first waits for response memory.
 async fn encode(
     node: &ApiContext,
     mut call: Call,
@@ -169,10 +171,11 @@ async fn encode(
         call.write_handles_for(router.rules());
     }
     match (&reply, &mut call) {
-        // A receive with more messages computes their sums side by side itself.
+        // Single messages compute their MD5 sums together with other receives. A receive with several messages computes
+        // their sums side by side without that.
         (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
             call.share_sums_of(messages, &node.body_sums);
-            // The other receives of the same entry are ready to run, and add their messages.
+            // The other receives of the same log entry are ready to run. Let them add their messages first.
             after_ready_tasks().await;
         }
         (Ok(Outcome::Notified(messages)), call) => {
@@ -188,7 +191,7 @@ async fn encode(
     }
 }
 
-/// The topic or dead-letter queue for lack of which a command has failed.
+/// The topic or dead-letter queue whose absence has made a command fail.
 fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
     match error {
         CommandError::DeadLetterQueueDoesNotExist => {
@@ -201,7 +204,7 @@ fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
     }
 }
 
-/// Anonymous callers are denied access whether or not the queue exists.
+/// Whether an error may mean that the queue does not exist. Anonymous callers are denied access whether or not it does.
 fn may_mean_no_queue(error: &CommandError, by: Option<&Requester>) -> bool {
     match error {
         CommandError::QueueDoesNotExist => true,
@@ -212,8 +215,8 @@ fn may_mean_no_queue(error: &CommandError, by: Option<&Requester>) -> bool {
     }
 }
 
-/// Lets the tasks that are ready run first. tokio's `yield_now` would wait for the sockets as well, and the client's next
-/// request could miss the next entry.
+/// Lets the tasks that are ready run first. tokio's `yield_now` would also wait until the sockets have been polled, and
+/// that delay could make the client's next request miss the next log entry.
 pub(super) async fn after_ready_tasks() {
     let mut has_yielded = false;
     poll_fn(|context| {

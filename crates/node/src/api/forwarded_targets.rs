@@ -1,5 +1,6 @@
-//! Notices forwarded calls that point a resource of the other emulator at a queue or topic. That emulator looks for them
-//! among its own, and mostly says nothing if they are not there.
+//! Warns when a forwarded call points a resource of the other AWS emulator, such as a bucket notification, at a queue or
+//! topic. That emulator looks for the target among its own queues and topics, not those of zonemq, and usually fails
+//! silently.
 
 use std::sync::Arc;
 
@@ -11,10 +12,11 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use zonemq_sqs::shared::signed_service;
 
-/// The call that creates a function can contain its code.
+/// Copying a request body stops at this size. The call that creates a Lambda function can contain the function's code.
 const MAX_WATCHED_BYTES: usize = 8 << 20;
 const MAX_NAME_CHARACTERS: usize = 400;
-/// The environment of a function can have ARNs too, which its own code uses.
+/// JSON pointers to the targets in a call to Lambda. Only these fields are searched, because a function's environment can
+/// also contain ARNs, which its own code uses.
 const TARGETS_OF_FUNCTIONS: [&str; 4] = [
     "/EventSourceArn",
     "/DeadLetterConfig/TargetArn",
@@ -22,13 +24,13 @@ const TARGETS_OF_FUNCTIONS: [&str; 4] = [
     "/DestinationConfig/OnFailure/Destination",
 ];
 
-/// Keeps a copy of the body of a call while it passes.
+/// Keeps a copy of the body of a forwarded call, to search it for queues and topics afterwards.
 pub(super) struct TargetWatch {
     resource: &'static str,
     body: Arc<Mutex<Vec<u8>>>,
 }
 
-/// What a call configures, if that can have a queue or topic as its target.
+/// The kind of resource that a call configures, in words for the warning. `None` if it cannot target a queue or topic.
 fn resource(head: &Request<Bytes>) -> Option<&'static str> {
     let target = head
         .headers()
@@ -64,6 +66,7 @@ fn target_in(text: &str) -> Option<String> {
 }
 
 impl TargetWatch {
+    /// Starts copying the body of a request, if the call can refer to a queue or topic. Returns the request to forward.
     pub(super) fn of(
         head: &Request<Bytes>,
         request: Request<Body>,
@@ -85,7 +88,8 @@ impl TargetWatch {
         (request, Some(TargetWatch { resource, body }))
     }
 
-    /// The bridge carries events to queues, but no messages out of them. It warns of event source mappings itself.
+    /// The warning if the other emulator is zonemq's bridge to `MiniStack`. The bridge delivers events to queues, but takes
+    /// no messages out of them, so pipes do not work. The bridge itself warns about event source mappings.
     pub(super) fn warning_of_bridge(&self) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let source = match resource {
@@ -107,6 +111,7 @@ impl TargetWatch {
         ))
     }
 
+    /// The warning if the call refers to a queue or topic, for any emulator other than the bridge.
     pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let target = if resource == "a function" {
@@ -115,7 +120,7 @@ impl TargetWatch {
                 .iter()
                 .find_map(|it| target_in(input.pointer(it)?.as_str()?))
         } else {
-            // Other formats come out as they are, apart from characters that no ARN has.
+            // Bodies in JSON or XML can be parsed as a form too: that changes only characters which no ARN contains.
             form_urlencoded::parse(&body)
                 .find_map(|(name, value)| target_in(&name).or_else(|| target_in(&value)))
         }?;

@@ -1,7 +1,7 @@
-//! Passes requests for other services of AWS to another emulator, on servers for tests.
+//! A reverse proxy that passes requests for other AWS services to another emulator, on servers for tests.
 //!
-//! The configuration alone chooses the target. A request and its response pass unchanged and in parts, so a redirect
-//! reaches the client, and a large object takes no memory here.
+//! Only the configuration chooses the target, never the request. Requests and responses are streamed, and unchanged except
+//! for their hop-by-hop headers. So a redirect reaches the client, and a large object takes no memory here.
 
 use std::fmt::Display;
 use std::net::IpAddr;
@@ -36,13 +36,13 @@ pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
     "/_localstack/state/reset",
 ];
 
-/// The header `User-Agent` of the bridge's own requests.
+/// The `User-Agent` of requests from the bridge, the Python code that carries events from `MiniStack` to zonemq.
 pub(crate) const BRIDGE_AGENT: &str = "zonemq-bridge";
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
-/// Each item of an object's metadata is a header.
+/// The maximum number of headers in a response. It is high because each item of an S3 object's metadata is a header.
 const MAX_HEADERS: usize = 2048;
 
 fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
@@ -53,7 +53,8 @@ fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
     head
 }
 
-/// Whether the headers of a request show that it is for another service. A bucket may be called `health`.
+/// Whether the headers of a request show that it is for another AWS service. That can be so even for one of the node's own
+/// paths, since an S3 bucket may be called `health`.
 pub(crate) fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) -> bool {
     let (head, path) = (head_of(request), request.uri().path());
     !to.is_only_for_sts
@@ -65,7 +66,7 @@ pub(crate) fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) 
         }
 }
 
-/// The way to the other emulator, of a node or a router.
+/// Forwards requests from a node or a regional router to the other emulator.
 pub(crate) struct Forwarding<'a> {
     pub(crate) to: &'a OtherServices,
     pub(crate) world: &'a AnyWorld,
@@ -74,7 +75,7 @@ pub(crate) struct Forwarding<'a> {
 }
 
 impl<'a> Forwarding<'a> {
-    /// `None` if the node has no other emulator.
+    /// Returns the node's forwarding, or `None` if no other emulator is configured.
     pub(crate) fn of(node: &'a ApiContext) -> Option<Forwarding<'a>> {
         Some(Forwarding {
             to: node.config.other_services.as_ref()?,
@@ -84,17 +85,17 @@ impl<'a> Forwarding<'a> {
         })
     }
 
-    /// `None` unless that has all other services.
+    /// Like [`Self::of`], but also `None` if the other emulator serves only STS.
     pub(crate) fn of_all_services(node: &'a ApiContext) -> Option<Forwarding<'a>> {
         Forwarding::of(node).filter(|it| !it.to.is_only_for_sts)
     }
 
-    /// `None` unless that is the bridge to `MiniStack`.
+    /// Like [`Self::of`], but `None` unless the other emulator is the bridge to `MiniStack`.
     pub(crate) fn of_bridge(node: &'a ApiContext) -> Option<Forwarding<'a>> {
         Forwarding::of(node).filter(|it| it.to.is_bridge)
     }
 
-    /// Returns the response of the other emulator, or the reason why there is none in a form that SDKs show.
+    /// Checks the caller, and returns the other emulator's response. Errors are encoded in a form that SDKs can show.
     pub(crate) async fn forward(&self, caller: IpAddr, request: Request<Body>) -> Response<Body> {
         let head = head_of(&request);
         let error = |status, code, why: String| {
@@ -122,7 +123,7 @@ impl<'a> Forwarding<'a> {
                 watch.warning(response.headers().contains_key("x-localstack"))
             }
         {
-            // If so many wait, the user is warned already.
+            // If the channel is full, the warning is dropped: the user gets enough others.
             let _ = self.to.warnings.try_send(warning);
         }
         response.unwrap_or_else(|why| {
@@ -134,6 +135,7 @@ impl<'a> Forwarding<'a> {
         })
     }
 
+    /// Rejects a caller whose network may not use the other emulator.
     pub(crate) fn check_caller(&self, caller: IpAddr) -> Result<(), &'static str> {
         let why = if self.to.from_networks.is_empty() {
             "zonemq passes requests for other services on only for callers on its own machine: start it with --other-services-from-anywhere"
@@ -182,7 +184,7 @@ impl<'a> Forwarding<'a> {
         &self,
         mut request: Request<Body>,
     ) -> Result<Response<Body>, Box<dyn std::error::Error + Send + Sync>> {
-        // A proxy at that address would follow a host in the request line.
+        // Remove any host from the request line, because a proxy at the configured address would follow it.
         let path = request
             .uri()
             .path_and_query()
@@ -199,17 +201,18 @@ impl<'a> Forwarding<'a> {
             .max_headers(MAX_HEADERS)
             .handshake(TokioIo::new(stream))
             .await?;
-        // It ends with the body of the response.
+        // The connection's task ends with the body of the response.
         tokio::spawn(connection);
         let mut response = sender.send_request(request).await?.map(Body::new);
         remove_hop_headers(response.headers_mut());
-        // The version is that of each connection.
+        // The HTTP version belongs to each hop, so the emulator's version is not passed on.
         *response.version_mut() = axum::http::Version::default();
         Ok(response)
     }
 }
 
-/// For an image or a link, a browser names the page only in `Referer`. A page can omit that, but not name another site.
+/// Returns the request's headers, with `Origin` filled in from `Referer` for a cross-site request. For an image or a link,
+/// a browser names the page only in `Referer`. A page can omit that header, but cannot name another site in it.
 fn with_origin_of_page(head: &Request<Bytes>) -> HeaderMap {
     let mut headers = head.headers().clone();
     let page = || {
@@ -227,7 +230,7 @@ fn with_origin_of_page(head: &Request<Bytes>) -> HeaderMap {
     headers
 }
 
-/// Removes the headers that concern one connection.
+/// Removes the hop-by-hop headers, which a proxy must not pass on.
 fn remove_hop_headers(headers: &mut HeaderMap) {
     for name in [
         CONNECTION,

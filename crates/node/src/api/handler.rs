@@ -34,28 +34,28 @@ use crate::policies::condition_keys::with_headers;
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
 
-/// The operations whose clients need not wait for the response.
+/// The operations that run to their end even if the client closes its connection right away (see `http/early_close.rs`).
 pub(crate) const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 
-/// Responses of SQS are complete; those of other endpoints may be streamed.
+/// A response of the API port. The body is complete (`Left`) for SQS and SNS, and may be streamed (`Right`) otherwise.
 pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;
 
-/// A valid request.
+/// A valid request, decoded, with its verified caller in `by` if signatures are checked.
 struct Decoded {
     call: Call,
     by: Option<Box<Requester>>,
-    /// Present if the request may mean another queue than the one that it names.
+    /// The raw request, kept if it may have to be decoded again for another queue (see `queue_lookup`).
     kept: Option<Box<KeptRequest>>,
     sender: Sender,
 }
 
-/// Who has sent a request, according to its `User-Agent`.
+/// The kind of program that has sent a request, according to its `User-Agent`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sender {
     Application,
-    /// The bridge to `MiniStack`, which chaos and hints leave alone.
+    /// The bridge to `MiniStack`. Its requests are exempt from chaos, and a missing queue causes no hint.
     Bridge,
-    /// A trigger reports a missing queue itself, if that lasts longer than a reset.
+    /// `zonemq trigger`. A missing queue causes no hint, because the trigger reports it itself if it outlasts a reset.
     Trigger,
 }
 
@@ -74,7 +74,7 @@ impl Sender {
     }
 }
 
-/// A request that only its body has shown to be for another service.
+/// A request that turned out to be for another AWS service after its body was read, and the emulator that gets it.
 struct Unserved<'a> {
     emulator: Forwarding<'a>,
     request: Request<Bytes>,
@@ -108,7 +108,8 @@ pub(crate) async fn handle(
     }
 }
 
-/// Responds to a request, and counts it. Fails if the request is for the other emulator.
+/// Responds to a request, and records it in the metrics. Returns `Err` if the request must be forwarded to the other
+/// emulator.
 async fn serve(
     node: &ApiContext,
     caller: IpAddr,
@@ -117,7 +118,7 @@ async fn serve(
 ) -> Result<Response<Bytes>, Box<Unserved<'_>>> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
-    // Only for allowed origins: other pages could not read the response.
+    // CORS headers are sent only to allowed origins, so that other pages cannot read the response.
     let is_allowed = || {
         node.origin_check
             .check(request.uri(), request.headers())
@@ -161,7 +162,7 @@ async fn serve(
         began: micros(started),
         outcome: outcome.into(),
     });
-    // 503 affects all requests if there is no majority; the router logs it once.
+    // Without a majority, all requests fail with 503. The router logs that once, so they get no warning here.
     if response.status().is_server_error() && response.status() != StatusCode::SERVICE_UNAVAILABLE {
         tracing::warn!(request_id, operation, outcome, ?took, "request failed");
     } else {
@@ -184,7 +185,7 @@ async fn read<'a>(
     let (head, body) = request.into_parts();
     let mut request = Request::from_parts(head, Bytes::new());
     let identity = identify(node, caller, &mut request, body, reserved).await;
-    // A rejected request may not have been read.
+    // A request whose caller was rejected is never forwarded, because its body may not have been read.
     let emulator = Forwarding::of(node).filter(|it| {
         identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request))
     });
@@ -236,7 +237,8 @@ async fn read<'a>(
     })
 }
 
-/// Reads the body into the request, unless its caller is rejected before.
+/// Authenticates the caller, and reads the body into `request`. A caller that can be rejected by the headers alone is
+/// rejected before the body is read.
 async fn identify(
     node: &ApiContext,
     caller: IpAddr,
@@ -263,13 +265,14 @@ async fn identify(
     };
     let read = node.request_bodies.read(body).await;
     (*request.body_mut(), *reserved) = read.map_err(|why| Failure::not_read(request, why))?;
-    // hyper wakes this task once more for each body. If the request went on first, all layers below would be polled in vain.
+    // hyper wakes this task once more for each body. Yielding here uses up that wake-up, which would otherwise poll all the
+    // nested futures of the execution for nothing.
     execution::after_ready_tasks().await;
     let identity = node.authenticator.verify(caller_claim, request);
     identity.map_err(|denied| Failure::denied(request, denied))
 }
 
-/// Why requests of this kind are rejected, whoever makes them.
+/// Applies the origin check and the TLS requirement, which hold for every caller. Returns the reason for a rejection.
 fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
@@ -283,7 +286,7 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
     if request.method() == Method::POST || node.authenticator.requires_signatures() {
         return Ok(());
     }
-    // A page cannot read the response, and the links of SNS contain a secret.
+    // These operations are harmless: a page cannot read the response, and the links of SNS contain a secret.
     let harmless = ["Get", "List", "ConfirmSubscription", "Unsubscribe"];
     if harmless.iter().any(|it| call.operation().starts_with(it)) {
         return Ok(());
@@ -294,7 +297,7 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
     })
 }
 
-/// Executes a request once the queues of the node's file exist.
+/// Executes a decoded request. Waits first until the node's queue file (`--queues`) has been applied.
 async fn answer(
     node: &ApiContext,
     caller: IpAddr,
@@ -334,7 +337,7 @@ async fn answer(
     }
 }
 
-/// A UUID, as in AWS.
+/// Creates a random request id in the form of a UUID, as AWS does.
 pub(crate) fn request_id(random: &impl Random) -> String {
     MessageId(random.next_label()).to_string()
 }

@@ -1,5 +1,6 @@
-//! Creates the queues and topics of the node's file, and gives existing ones its values. What the file does not
-//! mention stays as it is. All of this takes the path of a client's requests, so the same rules apply.
+//! Applies the queue file (`--queues`): creates its queues and topics, and updates existing ones to its values. Anything
+//! that the file does not mention is left unchanged. The changes are made as SQS and SNS requests, which are decoded and
+//! executed like those of a client, so the same validation applies.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -44,11 +45,12 @@ pub(crate) enum ApplyError {
     },
 }
 
-/// An error of SQS or SNS.
+/// An error response of SQS or SNS to one of this module's requests.
 #[derive(Debug)]
 struct Refusal {
     code: &'static str,
     message: String,
+    /// Whether the topic or subscription already exists with different attributes.
     is_for_other_attributes: bool,
 }
 
@@ -59,7 +61,8 @@ impl Refusal {
     }
 }
 
-/// Applies the node's file, if it has one. If that could delete messages, nothing changes.
+/// Applies the node's queue file, if it has one. If the file would shorten the retention of an existing queue, which could
+/// delete messages, fails before anything is changed.
 pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
     let Some(file) = &node.config.setup.file else {
         return Ok(());
@@ -84,7 +87,7 @@ pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
         };
         done.map_err(|it| of_queue(name, it))?;
     }
-    // Now all dead-letter queues exist.
+    // Redrive policies are set last, when all dead-letter queues exist.
     for (name, queue) in &file.queues {
         let set = set_dead_letters(node, name, queue).await;
         set.map_err(|it| of_queue(name, it))?;
@@ -95,7 +98,8 @@ pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
     Ok(())
 }
 
-/// Creates a queue that a request has named, with the dead-letter queue of the template if it can have that one.
+/// Creates a missing queue from a template of the file. The template's dead-letter queue is created and set too, unless it
+/// is this queue itself, or only one of the two is FIFO.
 pub(crate) async fn create_on_demand(
     node: &ApiContext,
     name: &str,
@@ -129,7 +133,7 @@ fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<()
     }
 }
 
-/// `None` if the queue does not exist.
+/// Returns all attributes of a queue, or `None` if the queue does not exist.
 async fn attributes_of(node: &ApiContext, name: &str) -> Result<Option<Value>, Refusal> {
     let input = json!({ "QueueUrl": name, "AttributeNames": ["All"] });
     match sqs(node, "GetQueueAttributes", &input).await {
@@ -157,7 +161,7 @@ async fn update_queue(
     let mut changed = queue.attributes.clone();
     changed.retain(|name, value| match stored[name].as_str() {
         Some(stored) => stored != value,
-        // Standard queues do not report this attribute, and it cannot be set.
+        // Standard queues do not report `FifoQueue`, and it cannot be set, so `false` is no change.
         None => (name.as_str(), value.as_str()) != ("FifoQueue", "false"),
     });
     if !changed.is_empty() {
@@ -247,8 +251,8 @@ async fn subscribe(
     }
 }
 
-/// Confirms the subscriptions of the file's HTTP endpoints in their place. The operator has named them, and they may start
-/// only after the server is ready.
+/// Confirms the subscriptions of the file's HTTP endpoints on their behalf. The operator has named these endpoints, and
+/// they may start only after the server is ready.
 async fn confirm_endpoints(
     node: &ApiContext,
     key: &TopicKey,
@@ -288,7 +292,7 @@ pub(crate) async fn subscribers(
     })
 }
 
-/// `None` if the command has failed.
+/// Executes a command about topics, and returns its outcome, or `None` if the command was rejected.
 pub(crate) async fn ask_topics(
     node: &ApiContext,
     command: TopicCommand,
@@ -300,8 +304,8 @@ pub(crate) async fn ask_topics(
     })
 }
 
-/// SNS sets one attribute at a time. A filter policy and its scope must fit each other after each step, so an attribute
-/// that is refused is tried again after the others.
+/// Sets attributes one at a time, as SNS requires. A filter policy and its scope must fit each other after each step, so an
+/// attribute that is refused is tried again after the others.
 async fn set_each(
     node: &ApiContext,
     action: &str,
@@ -347,7 +351,8 @@ async fn sns(
         .extend_pairs(parameters)
         .extend_pairs(entries)
         .finish();
-    // The links that an HTTP endpoint gets lead to where it was subscribed.
+    // The confirmation and unsubscribe links of an HTTP endpoint are built from the host of its `Subscribe` request, so the
+    // request names this node's own address.
     let own = node.config.links(None).endpoint;
     let (scheme, host) = own.split_once("://").unwrap_or_default();
     let request = Request::post("/")
@@ -372,7 +377,7 @@ async fn call(
     let request = request.body(Bytes::from(body));
     let request = request.expect("the path and the headers are valid constants");
     let defaults = Defaults {
-        // A reset has just deleted the queues.
+        // A reset may have deleted the queues just now, and they must be created again without the usual wait.
         cooldown: Cooldown::Off,
         is_for_tests: false,
         ..node.defaults.clone()

@@ -1,10 +1,9 @@
-//! Finds the queue that a request means, if the one that it names does not exist. All requests first go to the queue
-//! that they name, so only these pay for the search.
+//! Finds the queue that a request means, if the one that it names does not exist. Every request first goes to the queue
+//! that it names, so only requests that miss pay for the search. A request is then repeated in two cases.
 //!
-//! | request | means |
-//! |---|---|
-//! | for a queue that a file of ElasticMQ defines | that queue, in the default account and region |
-//! | with neither a signature nor a region in the URL | the only queue of that name in the account |
+//! If a configuration file of ElasticMQ defines a queue of that name, the request means that queue, in the default account
+//! and region. If the request has no signature and no region in its URL, it means the account's only queue of that name, in
+//! whichever region.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -30,10 +29,10 @@ use crate::cluster_query::queue_key::named_in;
 use crate::config::setup::Definitions;
 use crate::routing::router::Unavailable;
 
-/// An error does not wait longer for the advice in it.
+/// How long an error response may be delayed by the search for queues of the same name, which it mentions as advice.
 const ADVICE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// All that is needed to decode a request again.
+/// A raw request and its caller, kept so that the request can be decoded again for another queue.
 pub(super) struct KeptRequest {
     pub(super) request: Request<Bytes>,
     pub(super) identity: Identity,
@@ -65,7 +64,7 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
                 .is_some_and(is_unknown))
 }
 
-/// Executes a call for the queue that it means.
+/// Executes a call, and repeats it for the queue that it means if the named queue does not exist.
 pub(super) async fn answer(
     node: &ApiContext,
     caller: IpAddr,
@@ -76,7 +75,8 @@ pub(super) async fn answer(
 ) -> Response<Bytes> {
     let defaults = &node.defaults;
     match (elasticmq_file(node), call.command()) {
-        // Another account gets a queue of its own: parallel tests rely on that.
+        // The default account creates the file's queue. Another account gets a queue of its own, which parallel tests rely
+        // on.
         (Some(_), Some(Command::CreateQueue { queue, .. }))
             if queue.account == defaults.account
                 && defaults.found_by_name.contains(&queue.name) =>
@@ -129,7 +129,8 @@ pub(super) async fn answer(
     })
 }
 
-/// The queue to try instead of one that was not found. The error says why that cannot be known at the moment.
+/// Returns the queue to try instead of `named`, which was not found. `is_region_open` says that the request names no
+/// region. The error says why the search is not possible at the moment.
 pub(crate) async fn meant(
     node: &ApiContext,
     named: &QueueKey,
@@ -141,7 +142,7 @@ pub(crate) async fn meant(
     if !is_region_open {
         return Ok(None);
     }
-    // The queue may just have been created through another node.
+    // Catch up with the leaders first, since the queue may just have been created through another node.
     let replicas = node.groups.with_queues();
     let current = try_join_all(replicas.iter().map(|it| node.router.until_current(it)));
     current.await.map_err(|why| why.to_string())?;
@@ -151,7 +152,8 @@ pub(crate) async fn meant(
     Ok(found.pop().filter(|only| found.is_empty() && only != named))
 }
 
-/// The error for a missing queue. It says where a queue of that name exists, unless callers must prove who they are.
+/// Builds the error response for a missing queue. It mentions other accounts and regions that have a queue of that name,
+/// unless the cluster requires signatures.
 pub(super) async fn explain(
     node: &ApiContext,
     missed: Missed,
@@ -171,7 +173,8 @@ pub(super) async fn explain(
     }
 }
 
-/// The node's file, if it is one of ElasticMQ. Where callers must sign, names are as strict as in AWS.
+/// The node's queue file, if it is a configuration file of ElasticMQ. `None` if callers must sign their requests: names are
+/// then as strict as in AWS.
 fn elasticmq_file(node: &ApiContext) -> Option<&Definitions> {
     let file = node.config.setup.file.as_ref()?;
     (file.is_of_elasticmq && !node.authenticator.requires_signatures()).then_some(file)
@@ -183,7 +186,7 @@ async fn queues_named(node: &ApiContext, name: &str) -> Vec<Result<Vec<QueueKey>
     asked.await
 }
 
-/// A page of the caller's own queues and those of the file, which are in another region.
+/// Lists one page of the queues in the caller's region, merged with the ElasticMQ file's queues in the default region.
 async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unavailable> {
     let (mut of_file, mut page_size) = (list.clone(), 0);
     if let Command::ListQueues { region, limit, .. } = &mut of_file {

@@ -16,9 +16,11 @@ use crate::cluster_query::inspection::Inspection;
 use crate::config::Member;
 use crate::statistics::queue_samples::{ReplicaPeriods, combine};
 
-/// Each check of a permission is a command in the log. Concurrent ones share an entry.
+/// The number of queues whose permissions are checked concurrently. Each check is a command in the log, and concurrent
+/// commands share an entry.
 const CONCURRENT_CHECKS: usize = 64;
-/// Few, since a peer answers one query after the other, and the last must not time out.
+/// The number of queues whose samples are requested concurrently. It is small because a peer answers queries one after the
+/// other, and the last must not time out.
 const CONCURRENT_QUERIES: usize = 8;
 
 /// Why a call fails as a whole.
@@ -27,7 +29,8 @@ enum Refusal {
     Unavailable(String),
 }
 
-/// A caller may see the metrics of the queues whose attributes it may read, and list them if it may list queues.
+/// Answers a CloudWatch call. A caller may see the metrics of the queues whose attributes it may read, and may list metrics
+/// if it may list queues.
 pub(super) async fn answer(
     node: &ApiContext,
     caller: IpAddr,
@@ -61,6 +64,7 @@ pub(super) async fn answer(
     })
 }
 
+/// One CloudWatch call that is being answered, with its caller.
 struct Asking<'a> {
     node: &'a ApiContext,
     call: &'a Call,
@@ -68,7 +72,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    /// `None` if the queue does not exist.
+    /// Executes a `GetQueueAttributes` as the caller. Returns `None` if the queue does not exist.
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Refusal> {
         match self
             .node
@@ -93,7 +97,7 @@ impl Asking<'_> {
         Ok(described.map(|_| queue))
     }
 
-    /// A page of names, and whether there are more.
+    /// Returns a page of queue names, and whether there are more. With `only`, lists just that queue.
     async fn list(
         &self,
         only: Option<&str>,
@@ -151,7 +155,7 @@ impl Asking<'_> {
                 .map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
             let answers = join_all(asked).await;
             for ((_, wanted), (samples, silent)) in queues.iter().zip(answers) {
-                // A silent node would delay the further queues as well.
+                // Stop asking peers that did not answer, since they would delay the remaining queues as well.
                 members.retain(|member| !silent.contains(&member.id));
                 all.insert(wanted.clone(), samples);
             }
@@ -159,7 +163,7 @@ impl Asking<'_> {
         Ok(all)
     }
 
-    /// The samples of one queue, and the peers that have not answered.
+    /// Returns the samples of one queue in periods of `seconds`, and the ids of the peers that have not answered.
     async fn samples_of(
         &self,
         queue: &QueueKey,

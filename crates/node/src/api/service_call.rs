@@ -1,4 +1,5 @@
-//! SQS, SNS, the metrics of CloudWatch and one operation of STS share one port. This module hides which of them a request is for.
+//! SQS, SNS, the metrics of CloudWatch and one operation of STS share one port. [`Call`] and [`Failure`] let the handler
+//! treat a request to any of these services in the same way.
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
@@ -29,7 +30,7 @@ pub(crate) enum Call {
 pub(crate) enum Failure {
     Queues(zonemq_sqs::Failure),
     Topics(zonemq_sns::Failure),
-    /// The request is for a service that is not here.
+    /// The request is for an AWS service that zonemq does not implement.
     OtherService(zonemq_sqs::OtherService),
     Metrics(zonemq_cloudwatch::Failure),
 }
@@ -70,7 +71,8 @@ pub(crate) fn decode(
     }
 }
 
-/// Converts a command for nodes that run an earlier release, or returns why it must wait.
+/// Adapts a command to the cluster's rules version, which is the level of features that all nodes support. The command is
+/// rewritten to its older form if it has one. Otherwise, the error tells the client that the feature is not available yet.
 pub(crate) async fn adapt_to_rules(
     command: &mut Command,
     router: &Router,
@@ -111,7 +113,8 @@ pub(crate) async fn adapt_to_rules(
             if !messages.iter().all(Publication::is_message)
                 && !router.supports_encryption().await =>
         {
-            // As in earlier releases, HTTP endpoints get the same text as queues.
+            // Drop the separate texts for other protocols. As in earlier releases, HTTP endpoints get the same text as
+            // queues.
             messages.retain(Publication::is_message);
         }
         Command::Topic(about) if subscribes_https(about) && !router.supports_encryption().await => {
@@ -122,7 +125,7 @@ pub(crate) async fn adapt_to_rules(
         }
         Command::Topic(about) if !supports_subscription_links(router) => {
             let earlier = match about.as_ref() {
-                // As in earlier releases, its links lead to the node that delivers messages.
+                // With the older command, the subscription's links lead to the node that delivers its messages.
                 TopicCommand::SubscribeHttpEndpoint {
                     topic, subscriber, ..
                 } => Some(TopicCommand::SubscribeWith {
@@ -184,7 +187,7 @@ impl Call {
         }
     }
 
-    /// Whether another emulator has a better answer.
+    /// Whether the call should go to the other emulator, if there is one: it lists the metrics of another service.
     pub(crate) fn is_unserved(&self) -> bool {
         match self {
             Call::Metrics(call) => matches!(
@@ -248,7 +251,7 @@ impl Call {
 }
 
 impl Failure {
-    /// Rejects a request to either service.
+    /// Rejects a request with an error in the format of the service that it addresses.
     pub(crate) fn denied(request: &Request<Bytes>, Denied { denial, why }: Denied) -> Failure {
         if zonemq_cloudwatch::is_asked(request) {
             Failure::Metrics(zonemq_cloudwatch::Failure::denied(request, denial, &why))
@@ -278,7 +281,7 @@ impl Failure {
         }
     }
 
-    /// Replaces the failure of a request for another service, whose SDK could not read it.
+    /// Replaces this failure if the request is for another AWS service, whose SDK could not parse an error of SQS.
     pub(crate) fn or_other_service(self, request: &Request<Bytes>) -> Failure {
         if self.operation().is_some()
             || matches!(self, Failure::Metrics(_))
@@ -298,12 +301,12 @@ impl Failure {
         }
     }
 
-    /// Whether another emulator may have what the request asks for.
+    /// Whether the failed request should go to the other emulator, if there is one.
     pub(crate) fn is_unserved(&self, request: &Request<Bytes>) -> bool {
         match self {
             Failure::OtherService(_) => true,
             Failure::Metrics(failure) => failure.is_unsupported(),
-            // Nothing says that such a request was meant for SQS.
+            // Forward the request only if nothing in it says that it was meant for SQS.
             Failure::Queues(failure) => {
                 failure.operation.is_none()
                     && !zonemq_sqs::OtherService::is_signed(request)

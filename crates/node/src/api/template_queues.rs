@@ -13,7 +13,7 @@ use zonemq_queue::queues::attributes::{Change, Tags};
 use super::context::ApiContext;
 use crate::routing::router::Unavailable;
 
-/// The plugin's own request for the dead-letter queue is awaited for this many pauses.
+/// How often `CreateQueue` is retried, each time after [`PAUSE`], while the plugin may still create the dead-letter queue.
 const ATTEMPTS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -62,7 +62,8 @@ pub(super) async fn create_with_dead_letter_queue(
     else {
         return Ok(reply);
     };
-    // In a chain of dead-letter queues, the request for the previous one has created this queue with default settings.
+    // The queue exists with other attributes. In a chain of dead-letter queues, the request for the previous queue has
+    // created it with default settings, so apply the requested ones.
     let (queue, changes) = (queue.clone(), attributes.clone());
     let set = Command::SetQueueAttributes { queue, changes };
     drop(node.router.execute_borrowed(&set, by).await?);

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that backups use.
 
 use std::sync::Arc;
 
@@ -17,6 +17,6 @@ pub(crate) struct BackupContext {
     pub(crate) router: Router,
     pub(crate) groups: Arc<Groups>,
     pub(crate) keyring: Arc<Keyring>,
-    /// Limits the backups that this node makes.
+    /// Limits the number of backups that this node makes concurrently.
     pub(crate) backups: Arc<Semaphore>,
 }

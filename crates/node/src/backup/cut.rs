@@ -1,9 +1,9 @@
-//! Captures all groups at one moment, as far as a message could tell.
+//! Captures the states of all Raft groups as a consistent cut, in which no message is lost between two groups.
 //!
-//! A message that moves between two groups leaves the first only after it has reached the second. If the second were
-//! captured before that and the first afterwards, neither would have it. So the leaders capture their states again and
-//! again, until none has exchanged anything with another group between two rounds. They hold their channels meanwhile,
-//! which usually takes a few milliseconds.
+//! Messages move between groups through channels, and leave the first group only after they have reached the second. If the
+//! second were captured before that and the first afterwards, neither would have the message. So the leaders capture their
+//! states in rounds, until two successive rounds show that no group has exchanged anything with another (a "double
+//! collect"). To make that likely, leaders pause their channels meanwhile, usually for a few milliseconds.
 
 use std::time::Duration;
 
@@ -17,20 +17,20 @@ use zonemq_raft::backup::{BackupSource, Captured};
 use super::context::BackupContext;
 use crate::routing::route::Route;
 
-/// Elections take less, even several in a row.
+/// How long a backup keeps trying to capture all groups. Even several elections in a row take less.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// Shorter than the hold of the channels, which each round renews.
+/// How long one round may take. This is shorter than the pause of the channels, which each round renews.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
-/// A delivery that was under way ends within a few rounds.
+/// The maximum number of rounds in one attempt. A delivery that was under way ends within a few rounds.
 const MAX_ROUNDS: usize = 50;
 const ROUND_PAUSE: Duration = Duration::from_millis(2);
-/// Channels catch up in this time after a failed attempt.
+/// The pause after a failed attempt, in which the channels catch up.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// The captured groups, by their numbers.
+/// The captured state of each group, with the source from which to read it, in the order of the group numbers.
 pub(super) type Cut = Vec<(BackupSource, Captured)>;
 
-/// Returns why not, if a group does not serve for some time.
+/// Captures all groups, retrying for up to [`TIMEOUT`]. The error is the reason of the last failed attempt.
 pub(super) async fn take(node: &BackupContext) -> Result<Cut, String> {
     let until = Instant::now() + TIMEOUT;
     loop {
@@ -105,7 +105,7 @@ async fn round(sources: &mut [BackupSource]) -> Result<Vec<Captured>, String> {
     try_join_all(captures).await
 }
 
-/// Why a group cannot be read, in a sentence.
+/// Formats the error message for a group that cannot be read.
 pub(super) fn about(group: u32, why: &impl std::fmt::Display) -> String {
     format!("{} cannot be read: {why}", group_name(group))
 }

@@ -28,9 +28,10 @@ use crate::http::refusal::Refusal;
 pub const BACKUP_PATH: &str = "/admin/backup";
 /// The path that resumes the deliveries to HTTP endpoints in a restored cluster.
 pub const RESUME_WEBHOOKS_PATH: &str = "/admin/webhooks/resume";
-/// The limit for the backups that one node makes.
+/// The maximum number of backups that one node makes concurrently.
 pub(crate) const MAX_AT_ONCE: usize = 2;
-/// No space is freed during a backup, so it ends if a leader or the caller makes no progress for this long.
+/// A backup is aborted if a leader or the caller makes no progress for this long, because a running backup keeps disk space
+/// from being freed.
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
@@ -40,7 +41,8 @@ pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
         .with_state(node.clone())
 }
 
-/// A failure after the beginning of the response is the last record of the file.
+/// `POST /admin/backup`: streams a backup file. A failure after the response has begun is written as the file's last
+/// record.
 async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refusal> {
     let Ok(turn) = node.backups.clone().try_acquire_owned() else {
         let why =
@@ -67,7 +69,7 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refu
             Ok(()) => tracing::info!("a backup was made"),
             Err(why) => {
                 tracing::warn!(why, "a backup has failed");
-                // A file that ends without the reason is incomplete all the same.
+                // If this cannot be sent, the file still lacks its end record, and is recognized as incomplete.
                 let _ = send(&to, || writer.failure(why)).await;
             }
         }
@@ -119,7 +121,8 @@ async fn write(
     send(to, || writer.end()).await
 }
 
-/// Encodes a record only once there is room for it: the checksum of the next one depends on it.
+/// Waits for room in the channel, and only then encodes the record. Checksums are chained, so a record that was encoded but
+/// not sent would invalidate the next one.
 async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Result<(), String> {
     let room = timeout(STALL_TIMEOUT, to.reserve())
         .await

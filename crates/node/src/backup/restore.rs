@@ -20,14 +20,14 @@ pub enum RestoreError {
     /// The file cannot be used, or the folder cannot be written.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// None of the given keys decrypts it.
+    /// None of the given cluster keys decrypts the backup.
     #[error(
         "it needs {}, and {}",
         described("the cluster key of its original", needed),
         given_keys(given)
     )]
     WrongKey {
-        /// The fingerprints of the keys that do, as far as the file names them.
+        /// The fingerprints of the keys that decrypt the backup, as far as the file names them.
         needed: Vec<String>,
         /// The fingerprints of the given keys.
         given: Vec<String>,
@@ -58,13 +58,13 @@ pub struct Restore<F> {
 }
 
 impl<F: DiskFile> Restore<F> {
-    /// Reads the whole file, and changes nothing. `progress` counts its bytes.
+    /// Reads and verifies the whole file, and changes nothing. `progress` counts the bytes that were read.
     pub async fn check(file: F, progress: Progress) -> Result<Restore<F>, RestoreError> {
         let backup = CheckedBackup::read(file, &progress).await?;
         Ok(Restore { backup })
     }
 
-    /// What the file contains.
+    /// A summary of the file's contents.
     pub fn summary(&self) -> &BackupSummary {
         self.backup.summary()
     }
@@ -88,7 +88,7 @@ impl<F: DiskFile> Restore<F> {
         self.states().next().map(State::access_keys)
     }
 
-    /// Whether clients must sign their requests, unless the nodes are told otherwise.
+    /// Whether the restored cluster requires clients to sign their requests, unless its nodes are configured otherwise.
     pub fn requires_signatures(&self) -> bool {
         self.access_keys()
             .is_some_and(AccessKeys::requires_signatures)

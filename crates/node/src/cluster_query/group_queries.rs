@@ -1,4 +1,8 @@
-//! Queries about queue groups, and the choice of the node that answers for each group.
+//! Read-only queries about Raft groups, and the choice of the node that answers for each group.
+//!
+//! With queue groups, a node has replicas of only some groups. A query is answered from a local replica if possible, and
+//! otherwise by another node, usually the group's leader. A spread queue has a partition in every queue group, of which one
+//! is its *home* and holds its settings. While the home is down, another group can answer as a stand-in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,20 +25,20 @@ use crate::message_kinds::Query;
 use crate::routing::route::Route;
 use crate::routing::router::Router;
 
-/// Each partition that is asked in place of a home can cost a timeout.
+/// The maximum number of groups that are tried as stand-ins for a home group. Each one can cost a timeout.
 const MAX_STAND_INS: usize = 3;
 
-/// The replicas for which a node answers.
+/// The local replicas from which a node answers a query.
 pub(crate) type Replicas = Vec<Arc<LeaderService>>;
 
-/// What is asked of some groups, sent as JSON together with their numbers.
+/// A query about some groups. It is sent as JSON, together with the numbers of these groups.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum GroupQuery {
     Overview,
     Queues(QueueQuery),
     QueuesNamed(String),
     Peek(QueueKey, PeekQuery),
-    /// With a limit.
+    /// The messages of a queue that are in channels between groups, and the maximum number to return.
     InChannels(QueueKey, usize),
     MessageKeys(QueueKey, BTreeSet<MessageId>),
     Message(MessageId),
@@ -49,25 +53,25 @@ pub(crate) enum GroupQuery {
     DeadLetterSources,
     Preview(QueueKey, PreviewQuery),
     Omissions(Value),
-    /// The numbers of queues and messages, and the first names.
+    /// The numbers of queues and messages, and the names of the first queues.
     Contents,
     Report(QueueKey),
-    /// The counts of the partitions of spread queues.
+    /// The message counts of the partitions of spread queues.
     Partitions,
     /// The spread queues that a group knows now.
     SpreadQueues,
-    /// What a partition has of its queue.
+    /// The settings of a spread queue, as one of its partitions has them.
     Settings(QueueKey),
-    /// The spread queues with their homes in these groups, according to a partition elsewhere.
+    /// Asks a stand-in to list the spread queues whose home is one of these groups.
     QueuesOfHomes(Vec<u32>, QueueQuery),
-    /// The report on a spread queue, according to a partition outside its home.
+    /// Asks a stand-in for its report on a spread queue.
     PartitionReport(QueueKey),
     /// Another query, to be passed on to the leader of the group.
     Relayed(Value),
 }
 
 impl GroupQuery {
-    /// Whether a leader knows more than other replicas: it counts the traffic.
+    /// Whether the query should go to the leader, because it includes traffic counts that only leaders keep.
     fn is_for_leaders(&self) -> bool {
         matches!(
             self,
@@ -80,7 +84,7 @@ impl GroupQuery {
 
     fn timeout(&self) -> Duration {
         match self {
-            // These are part of the answer to another node, which waits for a second.
+            // These queries are made while answering another node, which itself waits for only a second.
             GroupQuery::Overview | GroupQuery::DeadLetterSources => Duration::from_millis(300),
             GroupQuery::Queues(_)
             | GroupQuery::Topics
@@ -95,7 +99,7 @@ impl GroupQuery {
         }
     }
 
-    /// The answer for one group. `here` gives it if this node is the one to ask.
+    /// Answers the query for one group: by calling `here` if this node has a replica, and otherwise by asking another node.
     pub(crate) async fn ask<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
         router: &Router,
@@ -111,7 +115,8 @@ impl GroupQuery {
         }
     }
 
-    /// The same, but through a neighbour if the link to the group's leader is cut. Earlier releases pass nothing on.
+    /// Like [`Self::ask`], but first tries through a third node if the link to the group's leader is cut. Nodes of earlier
+    /// releases do not relay queries.
     pub(crate) async fn ask_with_detour<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
         router: &Router,
@@ -127,14 +132,15 @@ impl GroupQuery {
         self.ask(router, route, here).await
     }
 
-    /// The leader's answer to a [relayed](GroupQuery::Relayed) query.
+    /// Passes a [relayed](GroupQuery::Relayed) query on to the group's leader, and returns the answer.
     pub(crate) async fn relay(router: &Router, group: u32, query: Value) -> Option<Value> {
         let route = router.groups.get(GroupId(group))?;
         let query: GroupQuery = serde_json::from_value(query).ok()?;
         query.ask_node(router, route.leader(), &[route]).await.ok()
     }
 
-    /// The answer of a queue group that stands in for these homes: it has a partition of all their spread queues.
+    /// Asks another queue group in place of the unavailable `homes`. Any group will do, since it has a partition of every
+    /// spread queue. Groups that serve, and then those with a local replica, are tried first.
     pub(crate) async fn ask_stand_in<T: DeserializeOwned, F: Future<Output = Option<T>>>(
         &self,
         router: &Router,
@@ -152,7 +158,8 @@ impl GroupQuery {
         None
     }
 
-    /// The answers that together cover all groups with queues, one of each node that was asked.
+    /// Asks about all groups that hold queues, and returns one answer for each node that was chosen for some of them.
+    /// `here` answers for this node, and for a silent node whose groups all have local replicas.
     pub(crate) async fn ask_all<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
         router: &Router,
@@ -182,7 +189,7 @@ impl GroupQuery {
         join_all(asked).await
     }
 
-    /// The node to ask about a group.
+    /// Chooses the node to ask about a group: this node if it has a replica, or the leader, or else any running voter.
     fn holder(&self, router: &Router, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
@@ -223,7 +230,7 @@ impl GroupQuery {
     }
 }
 
-/// No node has answered for these groups.
+/// The error that no node has answered for the groups with these numbers.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("no node with a replica of queue group {} answers: see `zonemq status`", .0.first().unwrap_or(&0))]
 pub(crate) struct Unanswered(pub(crate) Vec<u32>);
@@ -234,12 +241,12 @@ impl From<Unanswered> for Refusal {
     }
 }
 
-/// All answers, unless one is missing.
+/// Returns all answers, or the first error.
 pub(crate) fn complete<T>(answers: Vec<Result<T, Unanswered>>) -> Result<Vec<T>, Unanswered> {
     answers.into_iter().collect()
 }
 
-/// All answers. If one is missing, that is an error, unless the request has `partial=true`: then the second value says so.
+/// Like [`complete`], but a request with `partial=true` gets the available answers, and a message about a missing one.
 pub(crate) fn complete_unless_partial<T>(
     answers: Vec<Result<T, Unanswered>>,
     uri: &Uri,

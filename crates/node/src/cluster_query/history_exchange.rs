@@ -1,5 +1,6 @@
-//! The replicas of a group exchange [their records of its queues](crate::statistics::queue_history::copies), outside of the log:
-//! when one starts, after each record of a leader, and when a node stops.
+//! Keeps the history of queues (their statistics over time) alive across restarts and changes of leader. The history is in
+//! memory and not in the log, so the replicas of a group exchange [their records](crate::statistics::queue_history::copies)
+//! directly: when a replica starts, after each record that a leader makes, and when a node stops.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +16,12 @@ use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 use crate::statistics::queue_history::copies::Offer;
 
-/// The rest follows after the next record.
+/// The maximum number of round trips in one exchange. Remaining records follow in the next exchange.
 const MAX_OFFERS: usize = 64;
-/// A silent peer delays the stop of a node by this much.
+/// The longest that the last exchange may delay the stop of a node.
 const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// Runs until it is dropped.
+/// Exchanges records once the group has a leader, and then whenever `has_led` is notified. Runs until it is dropped.
 pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<Notify>) {
     let _ = replica
         .group
@@ -33,7 +34,7 @@ pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<
     }
 }
 
-/// Passes on all that this node has counted.
+/// Completes the current records, and passes them to the other replicas before this node stops.
 pub(crate) async fn before_stop(router: &Router) {
     let each = router.groups.replicas().map(async |replica| {
         replica.end_history();

@@ -12,12 +12,12 @@ use crate::statistics::queue_history::copies::Offer;
 pub(crate) const NODE_PARAMETER: &str = "of";
 const THIS_NODE: (&str, &str) = (NODE_PARAMETER, "this-node");
 
-/// A query, sent as JSON over the link. New variants are added at the end.
+/// A query about a node's state, sent as JSON over the link between peers. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Inspection {
     /// The whole state of a node, with this many log entries.
     Overview {
-        /// At most 200.
+        /// The number of log entries to include, at most 200.
         entries: u64,
         /// Whether the queues are omitted.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -25,16 +25,16 @@ pub(crate) enum Inspection {
     },
     /// The state of one message.
     Message {
-        /// In its printed form.
+        /// The message id in its printed form.
         id: String,
     },
     /// The topics, and violations of their contracts.
     Topics,
     /// The content of `/admin/status`. Nodes query each other for it once a second.
     Status,
-    /// What the node has recorded.
+    /// The node's recording of its recent events.
     Recording {
-        /// The length of the recording.
+        /// How many milliseconds back the recording reaches.
         millis: u64,
         /// The Raft group. Earlier releases ignore it.
         #[serde(default)]
@@ -42,7 +42,7 @@ pub(crate) enum Inspection {
     },
     Queues(QueueQuery),
     Queue(QueueKey),
-    /// How a queue has changed.
+    /// The statistics of a queue over a window of time.
     QueueHistory(QueueKey, Window),
     /// The last entries in the log of a group.
     Log {
@@ -51,9 +51,9 @@ pub(crate) enum Inspection {
     },
     /// The history of a queue in each group, in periods of this many seconds.
     QueuePeriods(QueueKey, u64),
-    /// Records of the queues of a group. The answer is the next offer of the other replica.
+    /// An offer of history records for the group with this number. The answer is the other replica's next offer.
     OfferHistory(u32, Offer),
-    /// What the node has last read of the partitions in these groups.
+    /// The node's latest message counts for the partitions of spread queues in these groups.
     LastReadings(Vec<u32>),
 }
 
@@ -106,7 +106,7 @@ impl Inspection {
     }
 }
 
-/// Names of queues need no escaping in a path.
+/// The path `/admin/queues/{name}` followed by `part`, for this node only. Queue names need no escaping in a path.
 fn path_of(queue: &QueueKey, part: &str, parameters: &[(&str, &str)]) -> String {
     let location = [
         THIS_NODE,

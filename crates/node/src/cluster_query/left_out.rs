@@ -1,4 +1,5 @@
-//! The partitions of a spread queue that an operator's request has to do without.
+//! Describes the unavailable partitions of a spread queue (a queue that is partitioned over several Raft groups), which are
+//! missing from the result of an operator's request.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -40,7 +41,7 @@ pub(crate) fn is_spread(groups: &Groups, queue: &QueueKey) -> bool {
     groups.replicas().any(|it| it.spread_of(queue).is_some())
 }
 
-/// Whether a replica cannot speak for its partition of a spread queue, because it may know only a part of it.
+/// Whether a replica's partition of a spread queue may be incomplete, because the replica has not applied its log yet.
 pub(crate) fn lacks_partition(groups: &Groups, replica: &LeaderService, queue: &QueueKey) -> bool {
     !replica.has_applied_its_log() && is_spread(groups, queue)
 }

@@ -1,4 +1,9 @@
-//! The names of all queues and topics, and which of them a client has meant by one that does not exist.
+//! Lists the names of all queues and topics, and finds the one that a client probably meant by a name that does not exist.
+//!
+//! Names are compared without case, punctuation and the suffix `.fifo`, by their edit distance (optimal string alignment:
+//! an insertion, deletion, substitution or swap of neighbours is one typo). If the longer name has 4 to 9 characters, one
+//! typo is allowed, and from 10 on, two. The digits must be equal. So `odrers` matches `orders`, but `orders-2` does not
+//! match `orders-1`.
 
 use std::time::Duration;
 
@@ -9,11 +14,11 @@ use super::group_queries::{GroupQuery, Replicas};
 use crate::mistakes::Named;
 use crate::routing::router::Router;
 
-/// An error does not wait longer for its advice.
+/// How long an error response may be delayed by the search for a similar name.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
-/// Names of at least so many letters may differ in two of them, and shorter ones in one.
+/// From this length on, two typos are allowed.
 const LONG_NAME: usize = 10;
-/// Any two shorter names are close.
+/// From this length on, one typo is allowed. Among shorter names, too many would be one typo apart.
 const SHORTEST_NAME: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
@@ -38,7 +43,8 @@ pub(crate) async fn names_in(
     Ok((queues, topics))
 }
 
-/// The nearest of the queues or topics whose groups answer. That is the wanted one, if it exists and is not `except`.
+/// Finds the existing queue or topic that is most similar to `wanted`, which may be `wanted` itself. `except` is never
+/// returned. Groups that do not answer are ignored.
 pub(crate) async fn nearest(
     router: &Router,
     wanted: &Named,
@@ -59,12 +65,12 @@ pub(crate) async fn nearest(
     )
 }
 
-/// A question that names the near match of a missing queue or topic, if there is one.
+/// Returns "Did you mean …?" if a queue or topic is similar to the missing one.
 pub(crate) async fn advice(router: &Router, wanted: &Named) -> Option<String> {
     did_you_mean(wanted, &nearest(router, wanted, None).await?)
 }
 
-/// `None` if both are the same.
+/// Formats "Did you mean …?", with the region and account if they differ. Returns `None` if `found` is `wanted`.
 pub(crate) fn did_you_mean(wanted: &Named, found: &Named) -> Option<String> {
     let differences = [
         ("in", &found.region, &wanted.region),
@@ -99,14 +105,15 @@ pub fn is_near_match(one: &str, other: &str) -> bool {
     one != other && typos(&letters(one), &letters(other)).is_some()
 }
 
-/// A name without its case, its punctuation and the suffix of FIFO queues.
+/// Normalizes a name: removes its punctuation and the suffix of FIFO queues, and converts it to lower case.
 fn letters(name: &str) -> String {
     name.trim_end_matches(".fifo")
         .replace(['-', '_', '.'], "")
         .to_ascii_lowercase()
 }
 
-/// The number of typos between two names, if it is small. Names with different numbers are meant to differ.
+/// The number of typos between two normalized names, or `None` if they are not similar. Names with different digits are
+/// taken to differ on purpose.
 fn typos(one: &str, other: &str) -> Option<usize> {
     let allowed = match one.len().max(other.len()) {
         ..SHORTEST_NAME => 0,

@@ -19,13 +19,13 @@ use crate::access::authentication::Authenticator;
 use crate::config::Member;
 use crate::http::client::send_request;
 
-/// A node without a response by then counts as unreachable.
+/// A node that has not responded within this time counts as unreachable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// For queries on which no client waits.
+/// The timeout of [`query_link`]. It is longer because no client waits for these queries.
 const LINK_TIMEOUT: Duration = Duration::from_secs(3);
-/// A recording has tens of thousands of events.
+/// The timeout for a recording, which has tens of thousands of events.
 const RECORDING_TIMEOUT: Duration = Duration::from_secs(10);
-/// A working link responds within this time, so that no other way is tried.
+/// How long the link is tried alone, before the API address is tried too (a hedged request). A working link is faster.
 const HEDGE_DELAY: Duration = Duration::from_millis(30);
 
 /// Asks other nodes on behalf of node `me`.
@@ -97,7 +97,7 @@ impl PeerClient {
     }
 }
 
-/// The answer to a query that has no HTTP path. `None` if the node is silent, or runs a release without that query.
+/// Sends a query over the link only. Returns `None` if the node is silent, or runs a release without that query.
 pub(crate) async fn query_link<T: DeserializeOwned>(
     peers: &Peers,
     node: u64,

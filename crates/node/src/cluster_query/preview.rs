@@ -12,7 +12,7 @@ use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 
 const MAX_MESSAGES: usize = 10_000;
-/// A preview ends after so much content. As JSON, it must fit into one frame between nodes.
+/// A preview ends once its content reaches this size, since its JSON must fit into one frame between nodes.
 const MAX_BYTES: usize = 5 << 20;
 
 /// Messages and their states, in the same order.
@@ -45,7 +45,7 @@ pub(crate) async fn preview(
     }))
 }
 
-/// The same from a replica on this node.
+/// Like [`preview`], for one replica on this node.
 pub(crate) async fn preview_in(
     router: &Router,
     replica: Arc<LeaderService>,
@@ -62,7 +62,7 @@ pub(crate) async fn preview_in(
         MessageState::DelayedUntil(_) => query.delayed,
         MessageState::InFlightUntil(_) => query.in_flight,
     };
-    // A clone, so that no entry waits while millions of delayed messages are skipped.
+    // Work on a cheap clone of the state, so that entries can be applied while millions of delayed messages are skipped.
     let Some(stored) = group
         .read(Clone::clone)
         .preview(queue, is_wanted, MAX_MESSAGES)

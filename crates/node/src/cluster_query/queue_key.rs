@@ -20,11 +20,11 @@ use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
 use crate::routing::router::Router;
 
-/// Without a leader, a node answers from its own replicas after this time.
+/// How long a node waits to catch up with a leader, before it answers from its own replicas as they are.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The queue with this name. If there are several, it is the one of the default account and region, or the one that the
-/// request names.
+/// Finds the queue that a request means by `name`. The parameters `account` and `region` narrow the search. The default
+/// account and region are preferred; otherwise the name must be unique.
 pub(crate) async fn queue_named(
     router: &Router,
     config: &NodeConfig,
@@ -52,7 +52,7 @@ pub(crate) async fn queue_named(
             .await
             .is_ok_and(|all| all.contains(&preferred)),
     };
-    // The other partitions of a spread queue work while its home is down.
+    // A spread queue's other partitions work while its home group, which would confirm that it exists, is down.
     if exists || (!router.groups.serves(route) && is_spread(&router.groups, &preferred)) {
         return Ok(preferred);
     }

@@ -10,11 +10,11 @@ use crate::http::url_query::{number_in, text_in};
 const QUEUES: usize = 50;
 const MAX_QUEUES: usize = 500;
 
-/// What a request asks for.
+/// The parameters of a request for a list of queues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueueQuery {
     pub(crate) show: Show,
-    /// A part of the name, whatever the case.
+    /// Only queues whose name contains this text are listed. It is in lower case, and the search ignores case.
     pub(crate) search: String,
     pub(crate) offset: usize,
     pub(crate) limit: usize,
@@ -25,7 +25,7 @@ pub(crate) struct QueueQuery {
 pub(crate) struct PeekQuery {
     pub(crate) limit: usize,
     pub(crate) after: Option<MessageKey>,
-    /// In lower case.
+    /// The text to search for, in lower case.
     pub(crate) search: Option<String>,
     /// Whether messages of topics are also shown in their envelopes.
     #[serde(default)]
@@ -44,9 +44,9 @@ pub(crate) struct PreviewQuery {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Show {
     All,
-    /// Those that need attention.
+    /// Queues that need an operator's attention.
     Attention,
-    /// Those with traffic.
+    /// Queues with recent traffic.
     Busy,
     DeadLetters,
 }

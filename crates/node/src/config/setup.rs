@@ -20,47 +20,47 @@ pub struct Setup {
     pub gives_hints: bool,
     /// The contents of the file of `--queues`.
     pub file: Option<Definitions>,
-    /// How far the setup is when the node starts. The program that started it reports the rest.
+    /// The progress of the setup when the node starts. The program that started the node reports later progress.
     pub progress: SetupProgress,
 }
 
 /// The queues and topics of a file, in the default account and region.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Definitions {
-    /// By name, including all that others refer to.
+    /// The queues by name, including all that are only referred to, such as dead-letter queues.
     pub queues: BTreeMap<String, QueueDefinition>,
-    /// By name.
+    /// The topics by name.
     pub topics: BTreeMap<String, TopicDefinition>,
-    /// Whether its queues are found by their names alone.
+    /// Whether the file is a configuration of ElasticMQ, whose queues are found by name in any account and region.
     pub is_of_elasticmq: bool,
-    /// For a standard and for a FIFO queue that is created by the first request for it.
+    /// The settings of a standard queue and of a FIFO queue that is created on demand, by the first request for it.
     pub templates: Option<(QueueDefinition, QueueDefinition)>,
 }
 
 /// A queue in a file.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct QueueDefinition {
-    /// Its attributes.
+    /// The attributes of the queue.
     pub attributes: Attributes,
-    /// Its tags.
+    /// The tags of the queue.
     pub tags: Attributes,
-    /// The name of its dead-letter queue, and the maximum receive count.
+    /// The name of the queue's dead-letter queue, and the maximum receive count.
     pub dead_letters: Option<(String, u32)>,
 }
 
 /// A topic in a file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TopicDefinition {
-    /// Its attributes.
+    /// The attributes of the topic.
     pub attributes: Attributes,
-    /// The attributes of its subscriptions, by the name of the queue or the URL of the HTTP endpoint.
+    /// The attributes of each subscription, by the name of the queue or the URL of the HTTP endpoint.
     pub subscribers: BTreeMap<String, Attributes>,
 }
 
-/// How far a setup is.
+/// The progress of a setup.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SetupProgress {
-    /// What happens at the moment.
+    /// The current stage.
     pub stage: SetupStage,
     /// The init scripts in the order in which they run, by their file names.
     pub scripts: Vec<(String, ScriptState)>,
@@ -82,18 +82,18 @@ pub enum SetupStage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum ScriptState {
-    /// It has not started.
+    /// The script has not started.
     Unknown,
-    /// It is running.
+    /// The script is running.
     Running,
-    /// It ended with exit code 0.
+    /// The script ended with exit code 0.
     Successful,
-    /// It failed.
+    /// The script failed.
     Error,
 }
 
 impl Setup {
-    /// The queues that a file of ElasticMQ stands for.
+    /// The names of the queues that are found by name alone, because a configuration file of ElasticMQ defines them.
     pub(crate) fn found_by_name(&self) -> QueueNames {
         match self.file.as_ref().filter(|file| file.is_of_elasticmq) {
             None => QueueNames::None,

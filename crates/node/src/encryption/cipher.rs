@@ -1,4 +1,9 @@
-//! Encrypts and decrypts message bodies with data keys that are replaced after a short time.
+//! Encrypts and decrypts message bodies, with master keys and short-lived data keys as in AWS KMS.
+//!
+//! A queue or topic names a master key. A body is encrypted with a data key, which is derived from that master key and a
+//! random number. The body's header has the master key's name, that number and a random nonce, so data keys are never
+//! stored, and any node with the master key can derive them again. A data key is replaced after a minute or 65,536 bodies,
+//! which keeps a repeated nonce improbable.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,21 +18,23 @@ use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::{BodyDigests, BodyHeader, EncryptedBody, sha256};
 use zonemq_world::{AnyRandom, Random};
 
-/// The shortest KmsDataKeyReusePeriodSeconds: a new data key costs nothing here.
+/// How long a data key is used. This is the lowest KmsDataKeyReusePeriodSeconds of SQS, since a new key is cheap here.
 const DATA_KEY_LIFETIME: Duration = Duration::from_mins(1);
-/// Limit of texts per data key. Each text gets a random nonce: a counter would repeat itself if a virtual machine is
-/// cloned or restored with its memory. A header of version 1 has room for 64 random bits: among 2¹⁶ texts, two have
-/// the same nonce with one in 2³³ data keys. With the 96 bits of version 2, with one in 2⁶⁵.
+/// The maximum number of bodies that one data key encrypts. Each body gets a random nonce, because a counter would repeat
+/// if a virtual machine were cloned or restored with its memory. With the 64 random bits in a header of version 1, two of
+/// 2¹⁶ bodies have the same nonce for one in 2³³ data keys. With the 96 bits of version 2, it is one in 2⁶⁵.
 const MAX_ENCRYPTIONS: u32 = 1 << 16;
-/// Names of the keys that AWS manages, the first if a queue names none.
+/// The names of the keys that AWS manages, which all mean the cluster's master key. A queue without a key has the empty
+/// name.
 const AWS_MANAGED: [&str; 3] = ["", "alias/aws/sqs", "alias/aws/sns"];
-/// Cached keys for decryption. Deriving one again costs a few hashes.
+/// The capacity of the cache of data keys for decryption. It is cleared when full: deriving a key costs only a few hashes.
 const MAX_CACHED: usize = 4_096;
 
 /// Master keys by name, and the data keys derived from them.
 #[derive(Debug)]
 pub(super) struct Cipher {
-    /// If absent, a master key of every name is derived from the cluster's.
+    /// The master keys that the operator has configured. If absent, a key for any name is derived from the cluster's master
+    /// key.
     given: Option<KmsKeys>,
     random: AnyRandom,
     data_keys: Mutex<DataKeys>,
@@ -35,35 +42,36 @@ pub(super) struct Cipher {
 
 #[derive(Debug, Default)]
 struct DataKeys {
-    /// By the name of the master key.
+    /// The current data key for each master key, by the master key's name.
     encrypting: HashMap<String, EncryptionKey>,
-    /// By data key number.
+    /// The cache of data keys for decryption, by their numbers.
     decrypting: HashMap<u128, Arc<DataKey>>,
 }
 
-/// A data key in use.
+/// The data key that currently encrypts for one master key.
 #[derive(Clone, Debug)]
 struct EncryptionKey {
     number: u128,
     key: Arc<DataKey>,
-    /// How many more texts it may encrypt.
+    /// How many more bodies this key may encrypt.
     texts_left: u32,
     until: Instant,
 }
 
-/// How the state identifies encrypted bodies.
+/// Which digest of the plaintext goes into the header of an encrypted body. The state machine cannot decrypt bodies, so it
+/// uses this digest for the content-based deduplication of FIFO queues and topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ComparedBy {
-    /// Before rules 8.
+    /// A keyed fingerprint, before rules version 8.
     Fingerprint,
-    /// In the first minutes of rules 8, since earlier messages have a fingerprint only.
+    /// Both digests, in the first minutes of rules version 8, since earlier messages have only a fingerprint.
     Both,
-    /// After that.
+    /// SHA-256 alone, once no message with only a fingerprint can be a duplicate.
     Sha256,
 }
 
 impl ComparedBy {
-    /// Digests in the header of a body; empty if the body is never compared.
+    /// The digests for the header of a body. `body` is `None` if it is never compared, and then no digest is computed.
     fn digests(self, of_cluster: &MasterKey, body: Option<&[u8]>) -> BodyDigests {
         let fingerprint = || body.map(|body| of_cluster.fingerprint(body));
         let sha256 = || body.map(sha256);
@@ -111,7 +119,7 @@ impl Cipher {
         let name = master_key_name(named);
         let master = self.master_keys(name, of_cluster)?;
         let master = master.first().ok_or(MasterKeyError::NotFound)?;
-        // One system call for all of them.
+        // Get the nonces of all bodies with one system call.
         let mut nonces = vec![[0; 2]; contents.len()];
         self.random.fill(nonces.as_flattened_mut());
         for (content, [high, low]) in contents.zip(nonces) {
@@ -161,7 +169,7 @@ impl Cipher {
             encrypting.texts_left -= 1;
             return (encrypting.number, encrypting.key.clone());
         }
-        // Also removes expired keys of idle queues.
+        // Before a new key is created, remove all expired ones, including those of idle queues.
         data_keys.encrypting.retain(|_, it| it.until > now);
         let number = self.random.next_u128();
         let key = Arc::new(master.data_key(number));

@@ -1,5 +1,9 @@
-//! The keyring: decrypts shared secrets in the replicated state. They are encrypted with one key, which is stored as
-//! well, wrapped by each cluster key, so that cluster keys can be replaced.
+//! The keyring: encrypts and decrypts the secrets that all nodes share through the replicated state.
+//!
+//! This is envelope encryption. All secrets are encrypted with one random *secrets key*, which never changes. The state
+//! stores that key too, wrapped (encrypted) once with each cluster key. A cluster key is the operator's key file, and is
+//! never in the state. So replacing a cluster key needs only a new wrapped copy, and no secret is encrypted again. The
+//! cluster's master key for message bodies also comes from the secrets key.
 
 use std::sync::{Arc, OnceLock};
 
@@ -9,26 +13,26 @@ use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_raft::Group;
 use zonemq_world::Random;
 
-/// Name of the wrapped key, which is authenticated with it.
+/// The label that is authenticated with each wrapped copy of the secrets key.
 const KEY_NAME: &str = "the key that seals secrets";
 
-/// The keys that this node can use.
+/// This node's cluster keys, and the secrets key once one of them has unwrapped it.
 #[derive(Debug)]
 pub(crate) struct Keyring {
-    /// One for each cluster key in the configuration.
+    /// A cipher for each cluster key in the configuration, newest first.
     cluster: Vec<Sealer>,
-    /// In the same order.
+    /// The fingerprints of the cluster keys, in the order of `cluster`.
     fingerprints: Vec<String>,
     group: Arc<Group>,
-    /// Never changes once it is set.
+    /// Set once the secrets key has been unwrapped. That key never changes.
     unwrapped: OnceLock<Unwrapped>,
 }
 
-/// Keys derived from the unwrapped key.
+/// The keys that are derived from the secrets key.
 #[derive(Debug)]
 struct Unwrapped {
     sealer: Sealer,
-    /// For message bodies.
+    /// The cluster's master key for message bodies.
     bodies: MasterKey,
 }
 
@@ -42,12 +46,13 @@ impl Keyring {
         }
     }
 
-    /// Whether a cluster key of this node can unwrap it. A node that has just started may lack a part of the log.
+    /// Whether this node can unwrap the secrets key. That may be false just after the start, until the log has been
+    /// applied.
     pub(crate) fn is_unlocked(&self) -> bool {
         self.sealer().is_some()
     }
 
-    /// The fingerprints of the cluster keys of this node that can unwrap it, the newest first.
+    /// The fingerprints of this node's cluster keys that can unwrap the secrets key, newest first.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
         let (wrapped_keys, keys) = (
             self.wrapped_keys(),
@@ -59,14 +64,16 @@ impl Keyring {
             .collect()
     }
 
-    /// Whether the data is encrypted with a key that this node should have, and lacks. `last` is the fingerprint of the
-    /// key that it had before. While a cluster gets its first key, some nodes have none on purpose.
+    /// Returns `Some` if the data is encrypted with a cluster key that this node should have, but lacks. `last` is the
+    /// fingerprint of the key that last decrypted its data. A node that never had a key lacks none: while a cluster gets
+    /// its first key, some nodes have none on purpose.
     pub(crate) fn missing_key(&self, last: Option<&String>) -> Option<MissingKey> {
         if self.is_unlocked() {
             return None;
         }
         let last = last.filter(|it| !self.fingerprints.contains(it));
-        // A node that was away during a change of keys finds its new one later in the log.
+        // Judge by the state only if it is current: a node that was down during a change of keys finds the wrapped copy for
+        // its new key later in the log.
         let status = self.group.status();
         let is_current = status.knows_committed && status.applied_index >= status.committed_index;
         let is_missing = if is_current {
@@ -86,7 +93,8 @@ impl Keyring {
             .map(Secret::new)
     }
 
-    /// Encrypts a secret again that a client encrypted with the cluster key, since clients have no other one.
+    /// Decrypts a secret that a client has encrypted with a cluster key, and encrypts it with the secrets key, which
+    /// clients do not have.
     pub(crate) fn reencrypt(
         &self,
         name: &str,
@@ -106,7 +114,7 @@ impl Keyring {
         self.sealer()?.open(name, sealed).ok()
     }
 
-    /// Encrypts a shared secret.
+    /// Encrypts a shared secret with the secrets key, and binds it to `name`. Returns `None` if that key is not available.
     pub(crate) fn encrypt(
         &self,
         name: &str,
@@ -132,7 +140,7 @@ impl Keyring {
         !self.cluster.is_empty()
     }
 
-    /// Whether the cluster has no key for secrets, and this node can create it.
+    /// Whether the cluster has no secrets key yet, and this node has a cluster key with which to create one.
     pub(crate) fn can_create_key(&self) -> bool {
         self.has_cluster_key() && self.unwrapped.get().is_none() && self.wrapped_keys().is_empty()
     }
@@ -142,12 +150,12 @@ impl Keyring {
             .read(|state| state.access_keys().wrapped_keys().to_vec())
     }
 
-    /// Unwraps the key, if any of these copies can be decrypted.
+    /// Unwraps the secrets key, if one of this node's cluster keys decrypts any of these wrapped copies.
     pub(crate) fn unwrap_key(&self, wrapped_keys: &[Vec<u8>]) {
         let key = self.key_in(wrapped_keys);
         if let Some(key) = key.as_ref().and_then(|key| key.expose().first_chunk()) {
             let key = Secret::new(*key);
-            // A concurrent call has set the same value.
+            // If this fails, a concurrent call has set the same value.
             let _ = self.unwrapped.set(Unwrapped {
                 sealer: Sealer::new(&key),
                 bodies: MasterKey::new(key),
@@ -162,7 +170,7 @@ impl Keyring {
         both.find_map(|(seal, sealer)| sealer.open(KEY_NAME, seal).ok())
     }
 
-    /// Creates the key for secrets.
+    /// Generates a secrets key, and returns the command that stores it. `None` if this node has no cluster key.
     pub(crate) fn new_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
         let [first, second] = [random.next_u128(), random.next_u128()];
         let key = [first.to_le_bytes(), second.to_le_bytes()].concat();
@@ -172,7 +180,8 @@ impl Keyring {
         })
     }
 
-    /// Wraps the key for a cluster key that cannot unwrap it yet.
+    /// Returns the command that adds a wrapped copy of the secrets key for one of this node's cluster keys that has none
+    /// yet.
     pub(crate) fn wrap_for_missing_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
         let wrapped_keys = self.wrapped_keys();
         let missing = self
@@ -189,7 +198,7 @@ impl Keyring {
     }
 }
 
-/// Whether a cluster key decrypts a state with these wrapped keys.
+/// Whether a cluster key can unwrap any of these copies of the secrets key.
 pub(crate) fn unwraps(key: &Sealer, wrapped_keys: &[Vec<u8>]) -> bool {
     wrapped_keys
         .iter()

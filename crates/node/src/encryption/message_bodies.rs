@@ -1,5 +1,5 @@
-//! Encrypts bodies of messages before they are written to the log, and decrypts them for receivers. Only the leader
-//! does: files, snapshots, replicas and comparisons contain encrypted bodies.
+//! Encrypts the bodies of messages before they are written to the log, and decrypts them for receivers. This happens
+//! outside of the state machine, so log files, snapshots and the traffic of replication contain only encrypted bodies.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,8 +17,8 @@ use super::cipher::{Cipher, Comparable, ComparedBy};
 use super::keyring::Keyring;
 use crate::config::{BodyEncryption, NodeConfig};
 
-/// How long after the switch to rules 8 the state may contain bodies identified by fingerprints only: the five
-/// minutes of deduplication, and one for messages in transit.
+/// How long after the switch to rules version 8 a body may still be compared with one that has only a fingerprint (see
+/// [`ComparedBy`]): the five minutes of deduplication, and one more for messages in transit.
 const FINGERPRINT_PERIOD: Seconds = Seconds(360);
 
 /// Encrypts and decrypts bodies on this node. Clones share the keys.
@@ -27,7 +27,7 @@ pub(crate) struct Encryption {
     mode: BodyEncryption,
     keyring: Arc<Keyring>,
     cipher: Arc<Cipher>,
-    /// Queue time when this node first encrypted a body under rules 8.
+    /// The queue time at which this node first encrypted a body under rules version 8 or later.
     by_sha256_since: Arc<OnceLock<Millis>>,
 }
 
@@ -41,13 +41,13 @@ impl Encryption {
         }
     }
 
-    /// The keyring, if it lacks a key that it should have by now. Before rules 8, a queue would not recognize an
-    /// encrypted duplicate of a body that it received in clear.
+    /// Returns the keyring if [`Self::lacks_key`] holds, so that the caller can create the key.
     pub(crate) fn keyring_without_key(&self, cluster: &Cluster) -> Option<&Keyring> {
         self.lacks_key(cluster.rules).then_some(&self.keyring)
     }
 
-    /// Whether bodies should be encrypted under these rules, and this node does not know the cluster's key yet.
+    /// Whether bodies should be encrypted, but the cluster has no key for that yet, as far as this node knows. Never true
+    /// before rules version 8, when a queue would not recognize an encrypted duplicate of a body that it received in clear.
     pub(crate) fn lacks_key(&self, rules: RulesVersion) -> bool {
         self.mode == BodyEncryption::On
             && rules.deduplicate_by_body()
@@ -93,7 +93,7 @@ impl Encryption {
             .encrypt(of_cluster, &named, comparable, by, bodies)
     }
 
-    /// How the state identifies encrypted bodies, as far as this node has applied the log.
+    /// Chooses the digests for new bodies, by the rules version that this node has applied.
     fn compared_by(&self, group: &Group) -> ComparedBy {
         let (rules, now) = group.read(|state: &State| {
             let now = state.queue_time(state.latest_stamp());
@@ -118,7 +118,7 @@ impl Encryption {
         }
     }
 
-    /// Decrypts messages in a reply, and corrects the description of queues if encryption is disabled.
+    /// Decrypts the messages in a reply. If encryption is disabled, also makes a queue's description say so.
     pub(crate) fn decrypt_reply(&self, reply: Reply) -> Reply {
         let mut outcome = reply?;
         match &mut outcome {

@@ -10,15 +10,15 @@ use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 
-/// Versions of the specification and its bindings.
+/// The versions of the AsyncAPI specification and of its bindings for SNS and SQS.
 const ASYNC_API: &str = "3.0.0";
 const SNS_BINDING: &str = "0.1.0";
 const SQS_BINDING: &str = "0.2.0";
 
-/// Content of the document.
+/// The facts about a cluster from which the document is built.
 pub(super) struct System<'s> {
     pub(super) cluster: &'s str,
-    /// API address: `127.0.0.1:9324`.
+    /// This node's API address, such as `127.0.0.1:9324`.
     pub(super) api: &'s str,
     pub(super) release: &'s str,
     pub(super) topics: &'s [TopicDetails],
@@ -65,7 +65,7 @@ fn id_of_queue(key: &QueueKey) -> String {
     id("queue", &key.region, &key.account, &key.name)
 }
 
-/// Without region and account for the default account, which is all zeros.
+/// The id of a channel in the document. Region and account are omitted for the default account, which is all zeros.
 fn id(kind: &str, region: &str, account: &str, name: &str) -> String {
     if account.bytes().all(|digit| digit == b'0') {
         format!("{kind}.{name}")
@@ -105,7 +105,7 @@ fn channel_of_topic(topic: &TopicDetails, id: &str) -> Value {
     channel
 }
 
-/// A message, with the schema in the topic's contract.
+/// The AsyncAPI message of a topic, with the JSON Schema of the topic's contract if it has one.
 fn message(topic: &TopicDetails) -> Value {
     let contract = topic.attributes.get("Contract");
     let Some(contract) = contract.and_then(|text| Contract::parse(text)) else {
@@ -113,7 +113,7 @@ fn message(topic: &TopicDetails) -> Value {
     };
     let mut payload = contract.schema;
     if let Some(schema) = payload.as_object_mut() {
-        // AsyncAPI defines its own dialect, in which the other keywords mean the same.
+        // AsyncAPI defines its own dialect of JSON Schema, in which all other keywords mean the same.
         schema.remove("$schema");
     }
     json!({
@@ -158,7 +158,8 @@ fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     })
 }
 
-/// The SNS binding supports lists of strings and objects. Other filter policies are added as an extension.
+/// The field name for a filter policy. The SNS binding supports only lists of strings and objects as rules, so other
+/// policies go into an extension field.
 fn name_of(filter_policy: &Value) -> &'static str {
     let is_known = |rule: &Value| match rule {
         Value::Array(values) => values.iter().all(Value::is_string),

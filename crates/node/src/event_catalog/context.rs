@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the event catalog uses.
 
 use std::sync::Arc;
 

@@ -16,20 +16,20 @@ use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
 
-/// Log entries that are searched.
+/// The number of recent log entries that are searched in each group.
 const ENTRIES: u64 = 50_000;
-/// More than a person follows.
+/// The maximum number of events in a trace. The latest ones are kept.
 const MAX_EVENTS: usize = 200;
 
-/// `None` for a message that is not JSON.
+/// Parses a message as a CloudEvent. Returns `None` if that fails, as for a body that is not JSON.
 fn cloud_event(content: &Content) -> Option<CloudEvent> {
     serde_json::from_slice(&content.body).ok()
 }
 
-/// The first event is found by its id, the others by their correlation id.
+/// Whether a message is part of a trace: the first event has `correlation_id` as its `id`, the others as `correlationid`.
 fn belongs_to(correlation_id: &str, content: &Content) -> bool {
     let text = std::str::from_utf8(&content.body).unwrap_or_default();
-    // Avoids parsing most messages.
+    // The substring search spares most messages the parsing.
     text.contains(correlation_id)
         && cloud_event(content).is_some_and(|event| {
             [event.id, event.correlationid].contains(&Some(correlation_id.to_owned()))
@@ -65,7 +65,8 @@ pub(super) async fn trace(
     Ok(Json(trace))
 }
 
-/// A published event is in the log of each group that has a queue for it. The first of these entries counts.
+/// Merges events with the same message id into the first one. A published event is in the log of each group that has a
+/// subscribed queue.
 fn merge_copies(events: Vec<Event>) -> Vec<Event> {
     let mut merged: Vec<Event> = Vec::new();
     for event in events {
@@ -110,7 +111,7 @@ async fn add_events(
         .await;
     let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
     let places = found.iter().map(|sent| sent.location).collect();
-    // On a clone, so that requests are not blocked: clones share their pages.
+    // Search a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = group.read(Clone::clone);
     let holders = node.world.compute(move || state.holders(&places)).await;
     let mut holders = holders.ok_or("the search for queues failed")?;

@@ -53,7 +53,7 @@ pub(crate) fn catalog_in(
     replicas: &[Arc<LeaderService>],
 ) -> (Vec<TopicDetails>, Vec<(QueueKey, QueueDescription)>) {
     let (mut topics, mut queues) = (Vec::new(), Vec::new());
-    // Clones, so that requests are not blocked: clones share their pages.
+    // Read clones of the states, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     for state in replicas.iter().map(|it| it.group.read(Clone::clone)) {
         topics.extend(state.topics().details());
         let of_clients = state

@@ -1,4 +1,5 @@
-//! Subscriptions of each topic, and violations of its contract.
+//! The operator's view of topics: their subscriptions, traffic and violations of their contracts (JSON Schemas), and a dry
+//! run that shows which subscriptions would receive a message.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -26,10 +27,10 @@ use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
 use crate::statistics::topic_counts::{CopyCounts, TopicTraffic};
 
-/// More than a person looks through.
+/// The maximum number of topics in a response.
 const MAX_TOPICS: usize = 500;
 
-/// Stable: tools read it.
+/// The response of `/admin/topics`. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 #[expect(clippy::struct_field_names, reason = "the names are part of the API")]
 pub(crate) struct Topics {
@@ -48,13 +49,13 @@ struct Topic {
     region: String,
     arn: String,
     fifo: bool,
-    /// The Raft group that holds it.
+    /// The Raft group that holds the topic.
     group: u32,
     tags: Tags,
     contract: Option<Contract>,
-    /// While this node led, since its start.
+    /// The violations of the contract that this node has seen as the leader, since its start.
     breaches: TopicViolations,
-    /// Like the counts of subscribers, also while this node led.
+    /// The number of messages published while this node was the leader. The counts of subscribers cover the same time.
     published: u64,
     published_per_second: f64,
     delivered_per_second: f64,
@@ -64,24 +65,24 @@ struct Topic {
 #[derive(Debug, Serialize)]
 struct SubscriberInfo {
     id: String,
-    /// As in SNS.
+    /// The protocol as SNS names it, such as `sqs` or `https`.
     protocol: &'static str,
     /// Queue name, URL or e-mail address.
     endpoint: String,
-    /// Of a queue.
+    /// The ARN of the queue, if the subscriber is a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     queue_arn: Option<String>,
     raw: bool,
     /// Whether the endpoint has not confirmed the subscription yet.
     pending: bool,
-    /// Messages to be delivered to an HTTP endpoint.
+    /// The number of messages that wait for delivery to an HTTP endpoint.
     waiting: u64,
     filter: Option<String>,
     filter_scope: &'static str,
     dead_letter_queue: Option<String>,
     #[serde(flatten)]
     counts: CopyCounts,
-    /// Why it has not got the latest messages. Empty if it has.
+    /// Why the subscriber has not received the latest messages. Empty if it has.
     reason: String,
     needs_attention: bool,
 }
@@ -136,10 +137,11 @@ impl SubscriberInfo {
     }
 }
 
-/// The first topics of some groups, as JSON: one more than is shown, if there are so many.
+/// The first topics of some groups, as JSON. Each group gives up to one more than [`MAX_TOPICS`], to show that there are
+/// more.
 pub(crate) type FirstTopics = Vec<(TopicKey, Value)>;
 
-/// The first topics of all parts.
+/// Merges the topics from several nodes into a response with the first [`MAX_TOPICS`].
 pub(crate) fn topics_of(parts: &[FirstTopics], incomplete: Option<String>) -> Topics {
     let mut all = parts.concat();
     all.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -150,13 +152,13 @@ pub(crate) fn topics_of(parts: &[FirstTopics], incomplete: Option<String>) -> To
     }
 }
 
-/// Topics as applied on this node.
+/// The first topics of each of these local replicas.
 pub(crate) fn topics_in(replicas: &[Arc<LeaderService>]) -> FirstTopics {
     replicas.iter().flat_map(|it| first_topics(it)).collect()
 }
 
 fn first_topics(replica: &LeaderService) -> FirstTopics {
-    // A clone, so that requests are not blocked: clones share their pages.
+    // Read a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = replica.group.read(Clone::clone);
     let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
         let (traffic, now) = (
@@ -199,7 +201,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
 pub(crate) struct TestMessage {
     topic: TopicName,
     message: String,
-    /// Type and value by name.
+    /// The data type and the value of each message attribute, by name.
     #[serde(default)]
     attributes: BTreeMap<String, (String, String)>,
 }
@@ -245,9 +247,9 @@ impl TopicName {
 /// Subscriptions that would receive the message.
 #[derive(Debug, Serialize)]
 pub(super) struct Recipients {
-    /// Ids of subscriptions.
+    /// The ids of the subscriptions that would receive the message.
     recipients: Vec<String>,
-    /// For each subscription that would not get it, by id: why not.
+    /// The reason why each other subscription would not receive the message, by its id.
     omissions: BTreeMap<String, String>,
 }
 
@@ -261,7 +263,7 @@ pub(super) async fn recipients(
     let found = question.ask(&node.router, route, |it| ready(recipients_in(&it, &event)));
     let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
-    // A node of an earlier release does not answer this.
+    // A node of an earlier release does not answer this query, and the reasons are then left out.
     let question = GroupQuery::Omissions(json!(event));
     let omissions = question
         .ask(&node.router, route, |it| ready(omissions_in(&it, &event)))
@@ -272,7 +274,7 @@ pub(super) async fn recipients(
     }))
 }
 
-/// `None` if the topic does not exist.
+/// The ids of the subscriptions that would receive a message, or `None` if the topic does not exist.
 pub(crate) fn recipients_in(replica: &LeaderService, event: &TestMessage) -> Option<Vec<String>> {
     let (topic, content) = (event.topic.key(), event.content());
     let recipients = replica

@@ -1,4 +1,5 @@
-//! Active faults of this node, with their remaining time.
+//! The faults that are currently injected into this node. After each change, their effects are combined into one set of
+//! rules for the node's network, disk and clients, and for chaos. The node itself ends a fault when its time is over.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -27,11 +28,11 @@ pub struct ActiveFaults {
     me: u64,
     shared_rules: SharedFaultRules,
     posted: Arc<Mutex<BTreeMap<u64, InjectedFault>>>,
-    /// Notified when the next end may have become earlier.
+    /// Wakes the task that ends faults, because the earliest end may have changed.
     changed: Arc<Notify>,
-    /// Set when the node starts.
+    /// Records the begin and end of faults. Set when the node starts.
     recorder: Arc<OnceLock<Recorder>>,
-    /// Present if the node allows chaos.
+    /// The state of chaos (misbehaving queues), if the node allows it.
     chaos: Option<Arc<Chaos>>,
 }
 
@@ -45,7 +46,8 @@ struct InjectedFault {
 }
 
 impl ActiveFaults {
-    /// For a node whose world follows the rules in `shared_rules`.
+    /// Creates an empty set of faults for node `me`. Its effects are written to `shared_rules`, which the node's world
+    /// obeys.
     pub fn new(me: u64, shared_rules: SharedFaultRules) -> Self {
         ActiveFaults {
             me,
@@ -57,8 +59,8 @@ impl ActiveFaults {
         }
     }
 
-    /// Also allows chaos. That is only for a node whose data is temporary, and that requires no signatures: a delete
-    /// would be checked as another action.
+    /// Also allows chaos. Use this only on a node whose data is temporary and that requires no signatures: chaos may
+    /// execute a delete as a change of visibility, which access policies would check as another action.
     #[must_use]
     pub fn allowing_chaos(self) -> Self {
         ActiveFaults {
@@ -75,7 +77,7 @@ impl ActiveFaults {
         self.posted.lock().values().any(|it| it.forbids_detours)
     }
 
-    /// Whether one of them forbids that leadership leaves a slow zone.
+    /// Whether an active fault forbids that leadership moves away from a slow zone.
     pub(crate) fn keep_leaders(&self) -> bool {
         self.posted.lock().values().any(|it| it.keeps_leaders)
     }
@@ -107,7 +109,7 @@ impl ActiveFaults {
 
     /// Records from now on which faults begin and end.
     pub(crate) fn record_to(&self, recorder: &Recorder) {
-        // A board belongs to one node, which starts once.
+        // The recorder is set only once, since these faults belong to one run of one node.
         let _ = self.recorder.set(recorder.clone());
     }
 
@@ -149,8 +151,8 @@ impl ActiveFaults {
         Ok(number)
     }
 
-    /// Extends an active fault to this duration from now; `false` if there is none with this number. A client that
-    /// may vanish sets short faults, and extends them as long as it is there.
+    /// Makes an active fault end `left` from now. Returns `false` if there is none with this number. A client that may
+    /// crash posts short faults, and renews them as long as it runs.
     pub(crate) fn renew(&self, number: u64, left: Duration) -> bool {
         let mut posted = self.posted.lock();
         let Some(fault) = posted.get_mut(&number) else {

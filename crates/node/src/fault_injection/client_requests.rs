@@ -10,12 +10,13 @@ pub(crate) async fn apply_request_faults(injected: Option<&ActiveFaults>) {
     get_through(injected, |rules| rules.clients.requests).await;
 }
 
-/// The same for the response.
+/// Delays the response to a client as the injected faults demand.
 pub(crate) async fn apply_response_faults(injected: Option<&ActiveFaults>) {
     get_through(injected, |rules| rules.clients.answers).await;
 }
 
-/// Waits as long as messages are held, and forever if they are lost: then the wait ends when the client disconnects.
+/// Waits while the faults hold back the traffic that `passage` selects. If they drop it, waits until the client
+/// disconnects.
 async fn get_through(injected: Option<&ActiveFaults>, passage: impl Fn(&FaultRules) -> Passage) {
     let Some(shared_rules) = injected
         .map(ActiveFaults::shared_rules)

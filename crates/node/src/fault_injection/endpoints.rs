@@ -22,7 +22,7 @@ const CHAOS: &str = "/admin/chaos";
 pub const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
-/// `None` if fault injection is disabled.
+/// The routes for faults. If `injected` is `None`, fault injection is disabled, and all of them refuse.
 pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
     let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
@@ -44,7 +44,7 @@ async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
     })
 }
 
-/// Responds with `{"number": ...}`.
+/// `POST /admin/faults`: activates a fault, and responds with `{"number": ...}`.
 async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
     match injected.post(fault) {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),

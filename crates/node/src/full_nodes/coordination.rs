@@ -1,4 +1,8 @@
-//! Exchanges reports on free space: the leader queries all nodes and decides, and followers query the leader.
+//! Coordinates the reaction to full disks and memory, through the leader of the cluster's own Raft group.
+//!
+//! The leader polls the status of all nodes, and decides from their free space whether to refuse sends, to stop replicating
+//! to a full follower, or to transfer its leadership (`space/decision.rs`). Followers poll the leader, and copy its
+//! decision and the memory reports of all nodes. Nothing of this goes through the log, so it works when disks are full.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -87,7 +91,8 @@ impl Coordinator {
         }
     }
 
-    /// Queries all other nodes, and decides. Returns how long the decision is valid.
+    /// One round on the leader: queries the other nodes, decides, and enforces the decision. Returns the pause until the
+    /// next round.
     async fn lead(&self, lead: &mut LeaderRecord) -> Duration {
         let members = self.group.members();
         // Unresponsive nodes would only delay the decision. A new leader does not know yet which nodes respond.
@@ -145,7 +150,7 @@ impl Coordinator {
         looks.min().unwrap_or(CHECK_PAUSES[0])
     }
 
-    /// Takes what each node says of its own memory. That of a silent node is kept for its return.
+    /// Stores the memory report of each node about itself. The last report of a silent node is kept for its return.
     fn collect_memory(&self, responses: &mut BTreeMap<u64, Report>) {
         let members = self.group.members().all();
         self.forget_refusals();
@@ -158,7 +163,7 @@ impl Coordinator {
         );
     }
 
-    /// The refusals of other nodes count only while they are repeated.
+    /// Forgets which queues other nodes refuse or slow down. Those lists count only while the nodes keep reporting them.
     fn forget_refusals(&self) {
         let mut known = self.service.memory.reports.lock();
         let others = known.iter_mut().filter(|(node, _)| **node != self.me);
@@ -168,7 +173,7 @@ impl Coordinator {
         }
     }
 
-    /// Applies the leader's decision.
+    /// One round on a follower: queries the leader, and adopts its decision. Returns the pause until the next round.
     async fn follow(&self, leader: u64) -> Duration {
         let response = self.ask(leader).await;
         if let Some(report) = &response {
@@ -196,8 +201,8 @@ impl Coordinator {
         *known = of_leader;
     }
 
-    /// Pauses entries to followers without space, in case this node is the next leader. It sends entries as soon as it
-    /// is elected, and its own queries may take a second.
+    /// Pauses replication to the nodes with full disks, in case this node is the next leader. A new leader sends entries as
+    /// soon as it is elected, while its first round of queries may take a second.
     async fn prepare_to_lead(&self, full_disks: &[u64]) {
         let members = self.group.members();
         let mut free_space: BTreeMap<u64, FreeSpace> = BTreeMap::new();
@@ -226,7 +231,7 @@ impl Coordinator {
 /// State of a leader between rounds.
 #[derive(Debug, Default)]
 struct LeaderRecord {
-    /// The last report of each node.
+    /// The disk space that each node has last reported.
     disks: BTreeMap<u64, DiskSpace>,
     enforcement: Enforcement,
 }

@@ -1,4 +1,5 @@
-//! Carries out the [plan](crate::space::decision::plan) for one group.
+//! Computes and carries out the [plan](crate::space::decision::plan) for a Raft group whose nodes may lack disk space or
+//! memory.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,8 +19,8 @@ pub(super) struct Enforcement {
 }
 
 impl Enforcement {
-    /// Pauses followers, and hands over if this node leads and should not. `disks` has the nodes that respond. Followers
-    /// do this as well, since a new leader sends entries as soon as it is elected.
+    /// Pauses replication to full followers, and transfers leadership if this node leads but is full. `disks` has the free
+    /// space of the nodes that respond. Followers call this too, since a new leader sends entries as soon as it is elected.
     pub(super) async fn run(
         &mut self,
         service: &LeaderService,
@@ -31,7 +32,7 @@ impl Enforcement {
         let durable = group.durable_indexes().into_iter().collect();
         let levels = service.memory.levels.borrow().clone();
         let mut plan = plan(group.me(), &group.members(), disks, &levels, &durable);
-        // Any other would hand leadership back.
+        // A successor that cannot serve would hand leadership back.
         plan.successors.retain(|node| can_serve(*node));
         peers.pause_entries_to(&plan.paused, group.id());
         if !plan.successors.is_empty()

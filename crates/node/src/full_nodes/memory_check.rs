@@ -1,4 +1,11 @@
 //! Estimates how full the memory of each node is, and chooses the queues that take no more messages.
+//!
+//! The replicated state is in memory, so a backlog could exhaust a node. This task measures the local replicas, and
+//! combines them with the reports of the other nodes into a *level* for each node: its use in percent of its capacity for
+//! messages. From [`WARNING_PERCENT`] on, it looks for the largest queues. At higher levels, [`Thresholds`] says from which
+//! size a queue or topic is refused, so that the largest are closed first and small ones keep working. The result is
+//! published in the [`MemoryMonitor`], which leaders consult for each send. Checks become more frequent as a node
+//! approaches the warning.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,17 +25,20 @@ use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};
 use crate::space::memory_levels::{Level, Levels, Thresholds};
 
-/// Assumed maximum growth of a state, a million messages a second: it is checked again before it can reach the warning.
+/// The fastest growth of the state that is assumed, about a million messages a second. The next check is scheduled before
+/// memory could reach the warning level at this rate.
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
-/// From this level on, the sources of a refused dead-letter queue are refused too.
+/// From this level on, the source queues of a refused dead-letter queue are refused too.
 const SOURCES_PERCENT: u64 = 90;
-/// Reserves for dead letters count up to this level, at which the largest queue takes no messages, however slowly.
+/// Memory that is reserved for future dead letters raises a node's level only up to this percentage. There, the largest
+/// queue is no longer slowed down, but refused.
 const RESERVES_END_PERCENT: u64 = SLOWDOWN_END_PERCENT + 1;
-/// So many of the largest queues are named to operators, and so many refused ones to other nodes.
+/// How many of the largest queues are shown to operators.
 const NAMED_QUEUES: usize = 5;
+/// How many refused queues are reported to other nodes.
 const REPORTED_QUEUES: usize = 256;
 
-/// Checks until it is dropped. The first check is done before this returns.
+/// Checks once immediately, and returns a future that keeps checking until it is dropped.
 pub(crate) fn run(router: Router, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
     let monitor = router.groups.of_cluster().memory.clone();
     let mut check = Check {
@@ -62,7 +72,8 @@ enum Logged {
     Refusal,
 }
 
-/// The queues, which are sorted by size, and the FIFO topics that hold most.
+/// The queues and FIFO topics that use most memory, for operators. `queues` must be sorted by size, largest first. Each of
+/// `topics` is a key, the bytes of its deduplication ids, and the level of its group.
 fn largest(
     queues: &[(QueueKey, Candidate)],
     topics: &[(TopicKey, u64, u64)],
@@ -111,7 +122,7 @@ fn subscription_of(queue: &QueueKey, groups: &[Arc<Group>]) -> Option<String> {
 }
 
 impl Check {
-    /// Returns the time until the next check.
+    /// Checks the memory once, and publishes the result. Returns the time until the next check.
     fn run(&mut self) -> Duration {
         let groups: Vec<Arc<Group>> = self
             .router
@@ -180,7 +191,8 @@ impl Check {
         own
     }
 
-    /// Replicas are equal, so the states here stand for those of a node, even if it is behind.
+    /// Estimates a node's level. For groups that both nodes have, the local replica's size is used instead of the reported
+    /// one, because the other replica will reach that size when it has caught up.
     fn level(&self, node: u64, report: &MemoryReport, groups: &[Arc<Group>]) -> Level {
         let percent = |size: fn(&Sizes) -> u64| {
             let mut each = report.group_bytes.clone();
@@ -209,7 +221,8 @@ impl Check {
         paused.collect()
     }
 
-    /// Finds the largest queues, and those that are refused. Returns the ones that other nodes must know.
+    /// Fills `refused` and `usage` with the queues, topics and groups that take no more messages. Returns the refused
+    /// queues that this node leads in a cluster with queue groups, which other nodes must learn of.
     fn choose(
         &self,
         groups: &[Arc<Group>],
@@ -277,7 +290,7 @@ impl Check {
         reported
     }
 
-    /// Those of these refused queues whose sends are slowed down instead.
+    /// Selects the refused queues whose sends are only slowed down, because they have consumers and some room is left.
     fn slowed(&self, queues: &[QueueKey], refused: &Refused) -> Vec<QueueKey> {
         let is_slowed = |queue: &&QueueKey| {
             let mut replicas = self.router.groups.replicas();
@@ -287,7 +300,8 @@ impl Check {
         queues.iter().filter(is_slowed).cloned().collect()
     }
 
-    /// Refusals begin and end many times a second while consumers work, so only the first is logged.
+    /// Logs when memory becomes short, and when it is sufficient again. Refusals begin and end many times a second while
+    /// consumers work, so only the first is logged.
     fn log(&mut self, usage: &MemoryUse) {
         let due = match (usage.refuses_sends(), usage.percent() >= WARNING_PERCENT) {
             (true, _) => Logged::Refusal,
@@ -313,13 +327,14 @@ impl Check {
 #[derive(Default)]
 struct Candidate {
     bytes: u64,
-    /// Of its fullest group.
+    /// The highest memory level among the groups that hold a part of the queue.
     level: u64,
     is_led_here: bool,
 }
 
-/// What each group counts with, from its size and its [reserve for dead letters](State::reserved_bytes). Reserves never
-/// fill a node: a redrive policy that is added to a backlog closes that queue, but not the small ones.
+/// Returns the bytes that each group counts for, given its size and its [reserve for dead letters](State::reserved_bytes).
+/// Reserves count only up to [`RESERVES_END_PERCENT`], so they never fill a node: adding a redrive policy to a large
+/// backlog closes that queue, but not the small ones.
 fn with_reserves(sizes: &[(u64, u64)], capacity_bytes: u64) -> impl Iterator<Item = u64> {
     let used: u64 = sizes.iter().map(|(bytes, _)| bytes).sum();
     let mut room = (capacity_bytes / 100 * RESERVES_END_PERCENT).saturating_sub(used);
@@ -339,11 +354,11 @@ fn check_pause(reports: &MemoryReports, levels: &Levels) -> Duration {
         .clamp(shortest, longest)
 }
 
-/// The memory of a state since its last snapshot.
+/// The size of a group's state now, and its peak since the last snapshot (a sliding-window maximum).
 #[derive(Debug, Default)]
 struct Sizes {
     now: u64,
-    /// Earlier sizes that no later one has reached, each with the entry by which it was over.
+    /// Earlier sizes that no later one has reached, largest first, each with the applied index at which it ended.
     larger: VecDeque<(u64, u64)>,
 }
 
@@ -351,7 +366,7 @@ impl Sizes {
     fn add(&mut self, bytes: u64, applied_index: u64, snapshot_index: u64) {
         let before = std::mem::replace(&mut self.now, bytes);
         match self.larger.back_mut() {
-            // Similar sizes are merged, so that the list stays short.
+            // A size within 1/64 of the previous one is merged with it, so that the list stays short.
             Some((last, until)) if before >= *last - *last / 64 => *until = applied_index,
             _ => self.larger.push_back((before, applied_index)),
         }

@@ -1,5 +1,5 @@
-//! What the cluster does about full disks and memory: nodes exchange their free space, and leaders refuse sends, pause
-//! followers or hand over.
+//! The cluster's reaction to full disks and memory: nodes exchange their free space, and leaders refuse sends, pause
+//! replication to full followers, or transfer their leadership.
 
 pub(crate) mod coordination;
 mod enforcement;

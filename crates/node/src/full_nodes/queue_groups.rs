@@ -11,7 +11,7 @@ use crate::routing::router::Router;
 use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory_levels::Levels;
 
-/// Runs until it is dropped, and sleeps while all nodes have space.
+/// Enforces the decisions for one replica until it is dropped. Sleeps while all nodes have enough disk space and memory.
 pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
     let mut is_any_full = service.disk_monitor.is_any_full.subscribe();
     let mut levels = service.memory.levels.subscribe();
@@ -28,7 +28,7 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
         if goes_on {
             sleep(CHECK_PAUSES[1]).await;
         } else {
-            // The senders live as long as the node.
+            // The waits cannot fail, because the senders live as long as the node.
             tokio::select! {
                 biased;
                 _ = is_any_full.changed() => {}

@@ -9,7 +9,7 @@ use hyper::client::conn::http1::{self, SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
-/// Far more than any response.
+/// The maximum size of a response body in [`send_request`]. Real responses are far smaller.
 const MAX_ANSWER_BYTES: usize = 8 << 20;
 
 /// Sends a request on a new connection, and reads the response. Redirects are not followed.
@@ -30,7 +30,8 @@ pub(crate) async fn send_request(
 /// An HTTP connection to a server.
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
-    /// Does the I/O while it is polled, which is during a request. `None` once the connection is closed.
+    /// hyper's connection future, which does the I/O. It is not spawned, but polled while a request is in progress. `None`
+    /// once the connection is closed.
     driver: Option<Driver>,
 }
 
@@ -67,7 +68,7 @@ impl Connection {
         answer.map_err(|error| error.to_string())
     }
 
-    /// Reads the response body. This must end before the next request.
+    /// Reads a response body of up to `most` bytes. The body must be read to its end before the next request is sent.
     pub(crate) async fn read(&mut self, body: Incoming, most: usize) -> Result<Bytes, String> {
         let body = Limited::new(body, most).collect();
         let body = driven(&mut self.driver, body).await;
@@ -83,13 +84,13 @@ impl Connection {
     }
 }
 
-/// Waits for a future that needs the connection's I/O.
+/// Awaits `wanted` while polling `driver`, which does the I/O that `wanted` depends on.
 async fn driven<T>(driver: &mut Option<Driver>, wanted: impl Future<Output = T>) -> T {
     tokio::pin!(wanted);
     if let Some(running) = driver.as_mut() {
         tokio::select! {
             done = &mut wanted => return done,
-            // The waiting future gets the error as well.
+            // If the connection has failed, `wanted` reports the error.
             _ = running => *driver = None,
         }
     }

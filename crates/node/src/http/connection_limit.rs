@@ -1,5 +1,7 @@
-//! Limits the number of client connections. Further clients wait; meanwhile, connections are closed after a response
-//! or when idle, so that all clients get a turn.
+//! Limits the number of client connections with a semaphore, so that clients cannot use up the file descriptors.
+//!
+//! At the limit, further clients wait, and the accept loop raises a flag ([`ClientsWaiting`]). While the flag is up, open
+//! connections are closed after their next response or when they are idle, so that all clients get a turn.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,7 +14,7 @@ use tokio::time::Instant;
 /// Minimum time between two log messages about the limit.
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
-/// The limit. Owned by the task that accepts connections.
+/// Hands out one permit for each client connection. Owned by the task that accepts connections.
 pub(crate) struct ConnectionLimit {
     limit: usize,
     free: Arc<Semaphore>,
@@ -20,7 +22,7 @@ pub(crate) struct ConnectionLimit {
     logged_at: Option<Instant>,
 }
 
-/// Number of connections, for metrics.
+/// A read-only view of the number of open connections and their limit.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionUsage {
     limit: usize,
@@ -28,7 +30,7 @@ pub(crate) struct ConnectionUsage {
 }
 
 impl ConnectionUsage {
-    /// Current client connections.
+    /// The number of open client connections.
     pub(crate) fn open(&self) -> usize {
         self.limit.saturating_sub(self.free.available_permits())
     }
@@ -38,15 +40,15 @@ impl ConnectionUsage {
     }
 }
 
-/// A response with this header is that to a probe. The server fills in the number of connections that it could still
-/// accept, and keeps this one open even if there are none.
+/// A header that marks the response to a probe of a regional router. The server fills in the number of connections that it
+/// could still accept, and keeps the probe's connection open even if other clients are waiting.
 pub(crate) const FREE_CONNECTIONS: HeaderName =
     HeaderName::from_static("x-zonemq-free-connections");
 
-/// Held as long as the connection is open.
+/// One slot of the connection limit, held as long as the connection is open.
 pub(crate) type ConnectionPermit = OwnedSemaphorePermit;
 
-/// Whether a client waits for a connection. Clones share it.
+/// A flag that is up while a client waits for a free connection slot. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientsWaiting(Arc<AtomicBool>);
 
@@ -60,7 +62,7 @@ impl ConnectionLimit {
         }
     }
 
-    /// For the node's metrics.
+    /// Returns a view of the limit and its use.
     pub(crate) fn usage(&self) -> ConnectionUsage {
         ConnectionUsage {
             limit: self.limit,
@@ -68,7 +70,7 @@ impl ConnectionLimit {
         }
     }
 
-    /// For an open connection.
+    /// Returns the flag that tells an open connection to make room for waiting clients.
     pub(crate) fn clients_waiting(&self) -> ClientsWaiting {
         self.clients_waiting.clone()
     }
@@ -92,14 +94,14 @@ impl ConnectionLimit {
         self.clients_waiting.0.store(true, Ordering::Relaxed);
         let permit = self.free.clone().acquire_owned().await;
         self.clients_waiting.0.store(false, Ordering::Relaxed);
-        // Never closed.
+        // Acquiring fails only if the semaphore is closed, which never happens.
         permit.ok()
     }
 }
 
 impl ClientsWaiting {
-    /// Whether the connection should be closed. More connections may see this than clients wait: usually, even more
-    /// clients wait behind them, and disconnected clients may reconnect.
+    /// Whether a connection should close to make room. Several connections may close for one waiting client. That is
+    /// intended: more clients usually wait in the listen backlog, and the disconnected clients can reconnect.
     pub(crate) fn should_close(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }

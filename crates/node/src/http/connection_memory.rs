@@ -1,4 +1,4 @@
-//! Limits the memory that a client's connection keeps.
+//! Limits the memory that a client's connection keeps: its read buffer, and a response that the client does not read.
 
 use std::io;
 use std::pin::Pin;
@@ -10,12 +10,15 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
 use crate::body_memory::BodyMemory;
 
-/// So many connections may have large read buffers, which save system calls.
+/// The maximum number of connections with large read buffers, which save system calls. A connection that opens while more
+/// are open reads at most [`SMALL_READ_BYTES`] at a time.
 const FAST_CONNECTIONS: usize = 72;
-/// hyper doubles its buffer whenever a read fills it, and keeps it while the connection is idle.
+/// The size of a small read. hyper doubles its buffer whenever a read fills it, and keeps the buffer while the connection
+/// is idle. Reads just below 16 KiB stop that growth.
 const SMALL_READ_BYTES: u64 = (16 << 10) - 1;
 
-/// A client's stream. Writes fail if the client does not read its response while others wait for that memory.
+/// A client's stream with bounded reads. A write fails if the client has stopped reading its response while other requests
+/// wait for response memory.
 pub(super) struct LimitedStream<S> {
     stream: S,
     has_small_reads: bool,
@@ -24,7 +27,7 @@ pub(super) struct LimitedStream<S> {
 }
 
 impl<S> LimitedStream<S> {
-    /// The stream of a new connection, when so many are open.
+    /// Wraps the stream of a new connection. `connections` is the number of open connections, including this one.
     pub(super) fn new(stream: S, connections: usize, responses: BodyMemory) -> LimitedStream<S> {
         LimitedStream {
             stream,

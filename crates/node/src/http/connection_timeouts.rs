@@ -1,7 +1,10 @@
-//! Timeouts of client connections.
+//! Separate timeouts for idle client connections and for slow request headers.
 //!
-//! hyper has one timeout for a header, which begins with the previous response. So idle connections, which SDKs keep
-//! for their next request, would be closed as early as those of a client that sends its header byte by byte.
+//! hyper has a single header timeout, which starts at the end of the previous response. A short value would close the idle
+//! connections that SDKs keep for their next request. A long value would let a client hold a connection by sending its
+//! header byte by byte (a Slowloris attack). So [`TimeoutStream`] watches the reads below hyper: a connection may be silent
+//! for [`IDLE_TIMEOUT`], but once a byte arrives, the header must be complete within [`HEADER_TIMEOUT`]. Neither timeout
+//! applies while a request is being served.
 
 use std::io;
 use std::pin::Pin;
@@ -17,28 +20,28 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::connection_limit::ClientsWaiting;
 
-/// Time for a whole header, from its first byte.
+/// How long a client may take to send a whole request header, from its first byte.
 pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time between a response and the next request, and before the first one, since some clients open connections in
-/// advance. SDKs close their idle connections after about as long, and each idle connection counts against the limit.
+/// How long a connection may be idle after a response, or before its first request, since some clients open connections in
+/// advance. SDKs close their idle connections after about a minute too, and each one counts against the connection limit.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How often an idle connection checks whether another client waits for it to close.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// A client's stream; reads fail after a timeout.
+/// A client's stream, whose reads fail with `TimedOut` after the idle timeout or the header timeout.
 pub(crate) struct TimeoutStream<S> {
     stream: S,
     requests: Arc<ConnectionRequests>,
-    /// Requests whose responses are known to be complete.
+    /// The number of completed requests that this stream has seen. When `requests` counts more, a new idle period starts.
     completed: u64,
-    /// The last request for which the timer was postponed.
+    /// The number of the latest request for which the timer was postponed, so that this happens once for each request.
     postponed: u64,
-    /// Whether a header has begun.
+    /// Whether the first byte of the next request header has arrived.
     in_header: bool,
     /// When the current timeout ends.
     deadline: Instant,
-    /// When to check it next. Idle connections check earlier.
+    /// When the timer fires next: at `deadline`, or earlier on an idle connection, to look for waiting clients.
     check_at: Instant,
     timer: Pin<Box<Sleep>>,
 }
@@ -51,7 +54,7 @@ pub(crate) struct ConnectionRequests {
     clients_waiting: ClientsWaiting,
 }
 
-/// A request whose response is not complete.
+/// A guard that counts a request as in progress until it is dropped.
 pub(crate) struct PendingResponse(Arc<ConnectionRequests>);
 
 impl<S> TimeoutStream<S> {
@@ -118,7 +121,7 @@ impl<S> TimeoutStream<S> {
 }
 
 impl ConnectionRequests {
-    /// A header has arrived.
+    /// Records that a request header is complete. The timeouts are suspended until the returned guard is dropped.
     pub(crate) fn begin(self: &Arc<Self>) -> PendingResponse {
         self.begun.fetch_add(1, Relaxed);
         PendingResponse(self.clone())
@@ -131,7 +134,7 @@ impl PendingResponse {
         self.0.clients_waiting.should_close()
     }
 
-    /// The response is complete when its body is dropped.
+    /// Attaches this guard to a response body, so that the request counts as completed when the body is dropped.
     pub(crate) fn with<B: Body>(self, body: B) -> impl Body<Data = B::Data, Error = B::Error> {
         body.map_err(move |error| {
             let _kept_with_the_body = &self;

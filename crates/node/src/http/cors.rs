@@ -1,5 +1,6 @@
-//! CORS: a browser asks whether a web page may call the service, and shows the page a response only if it may.
-//! `origin_check` decides which pages may.
+//! The headers of cross-origin resource sharing (CORS). A browser asks in a preflight request whether a web page may call
+//! the service, and lets the page read a response only if its headers allow that. `origin_check` decides which pages are
+//! allowed.
 
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
@@ -9,7 +10,7 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use bytes::Bytes;
 
-/// Seconds for which a browser caches the answer.
+/// How many seconds a browser may cache the response to a preflight request.
 const MAX_AGE_SECONDS: &str = "600";
 /// Response headers that SDKs read.
 const EXPOSED_HEADERS: &str = "x-amzn-requestid, x-amzn-query-error";

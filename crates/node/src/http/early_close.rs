@@ -1,8 +1,12 @@
 //! Lets a send finish although its client has closed the connection without waiting for the response, as scripts do.
 //!
-//! hyper drops a request when it reads the end of the stream, so that end is held back for a moment. A client that has
-//! waited and given up will send its message again, and its request must still be dropped. The two differ in the time
-//! between the request and the close, which a server knows only if it has not stalled meanwhile.
+//! hyper cancels a request when it reads the end of the stream. So while a send holds a [`CloseGuard`], [`GuardedReader`]
+//! hides the end of the stream from hyper, until [`GRACE`] after the client's last byte.
+//!
+//! A client that has waited for the response and timed out is different: it will send its message again, so its request
+//! must be cancelled to avoid a duplicate. The two clients differ in the time between the request and the close. A server
+//! that was stalled reads both at once and cannot measure that time, so after a stall ([`StallDetector`]) every close takes
+//! effect immediately.
 
 use std::io;
 use std::pin::{Pin, pin};
@@ -15,18 +19,18 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::task::yield_now;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
-/// An orderly close takes effect no earlier than this after the last byte of a send.
+/// How long after the last byte of a send an orderly close of its connection is hidden from hyper.
 pub(super) const GRACE: Duration = Duration::from_secs(2);
-/// The longest pause between two ticks of a [`StallDetector`]. Twice as much is a stall.
+/// The interval at which the accept loop reports to the [`StallDetector`] while no client connects.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Notices that a server has not accepted connections for a while, as in a paused process. Clones share it.
+/// Detects that the accept loop has not run for a while, as in a paused process. Clones share their state.
 #[derive(Clone)]
 pub(super) struct StallDetector(Arc<Mutex<Ticks>>);
 
 struct Ticks {
     last: Instant,
-    /// Requests that arrived during the last stall may be read until then.
+    /// Until this time, the server may still be reading requests that arrived during the last stall.
     catches_up_until: Instant,
 }
 
@@ -39,7 +43,8 @@ impl StallDetector {
         })))
     }
 
-    /// Waits for the next connection. Any other wait of the server counts as a stall, such as for its connection limit.
+    /// Awaits `accept`, and ticks meanwhile. A long wait of the accept loop anywhere else counts as a stall, such as a wait
+    /// at the connection limit.
     pub(super) async fn tick_during<F: Future>(&self, accept: F) -> F::Output {
         let mut accept = pin!(accept);
         loop {
@@ -65,14 +70,14 @@ impl StallDetector {
     }
 }
 
-/// Creates the guards for the requests of one connection. Clones share it.
+/// Creates the [`CloseGuard`]s for the requests of one connection. Clones share their state.
 #[derive(Clone, Default)]
 pub(super) struct CloseGuards(Arc<Mutex<Guarded>>);
 
 #[derive(Default)]
 struct Guarded {
     has_guard: bool,
-    /// The task of the connection, once its end is held back.
+    /// Wakes the connection's task when the guard is dropped. Set once the end of the stream is being hidden.
     held_back: Option<Waker>,
 }
 
@@ -83,7 +88,7 @@ impl CloseGuards {
     }
 }
 
-/// While it exists, its request outlasts an orderly close.
+/// Keeps a request running for up to [`GRACE`] after its client has closed the connection in an orderly way.
 pub(crate) struct CloseGuard(CloseGuards);
 
 impl CloseGuard {
@@ -91,7 +96,7 @@ impl CloseGuard {
     pub(crate) async fn keep_if(guard: &mut Option<CloseGuard>, may_be_send: bool) {
         let released = guard.take_if(|_| !may_be_send);
         if released.is_some_and(|it| it.0.0.lock().held_back.is_some()) {
-            // hyper reads before it polls the request again.
+            // Yield to hyper, which then reads the end of the stream and cancels this request before polling it again.
             yield_now().await;
         }
     }
@@ -105,7 +110,7 @@ impl Drop for CloseGuard {
     }
 }
 
-/// Reads a client's stream, whose end waits for a [`CloseGuard`].
+/// Reads a client's stream, and delays the end of the stream while a [`CloseGuard`] exists.
 pub(super) struct GuardedReader {
     guards: CloseGuards,
     stalls: StallDetector,

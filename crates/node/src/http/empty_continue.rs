@@ -1,5 +1,5 @@
-//! Sends `100 Continue` for a request that expects it but has no body, which hyper does not. S3 does, and after an empty
-//! upload without it, boto3 misreads this response or the next one.
+//! Sends `100 Continue` for a request that has the header `Expect` but no body. hyper omits the interim response in that
+//! case, while S3 sends it. After an empty upload without it, boto3 misreads the response or the next one.
 
 use std::io;
 use std::pin::Pin;
@@ -16,7 +16,7 @@ use super::early_close::GuardedReader;
 
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
-/// Whether the next response of a connection needs it.
+/// A flag that says that `100 Continue` must precede the next response of a connection. Clones share the flag.
 #[derive(Clone, Default)]
 pub(super) struct Expectation(Arc<AtomicBool>);
 
@@ -31,7 +31,7 @@ impl Expectation {
     }
 }
 
-/// The stream as hyper sees it, above TLS.
+/// The stream that hyper uses, above TLS. It inserts `100 Continue` into writes, and reads through a [`GuardedReader`].
 pub(super) struct ContinuingStream<S> {
     stream: S,
     reader: GuardedReader,
@@ -52,7 +52,7 @@ impl<S: AsyncWrite + Unpin> ContinuingStream<S> {
     }
 
     fn poll_continue(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // The response to an earlier request may be half written, if the client has not waited for it.
+        // Insert only after a flush. Otherwise the response to an earlier, pipelined request may be half written.
         if self.expectation.0.load(Relaxed)
             && self.expectation.0.swap(false, Relaxed)
             && self.is_flushed

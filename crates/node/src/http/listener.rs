@@ -9,10 +9,11 @@ use zonemq_world::{AnyListener, AnyNetwork, AnyStream, AnyWorld, Listener, Netwo
 
 use crate::errors::StartError;
 
-/// When a process is killed, the system frees its locks some milliseconds before its ports, or much earlier on a busy
-/// machine. A node that is restarted as soon as the lock is free may be early.
+/// How long to wait for a port that is in use. When a process is killed, the system frees its file locks some milliseconds
+/// before its ports, or much earlier on a busy machine. So a restarted node can get the lock of its data folder while the
+/// ports are still taken.
 const MAX_WAIT: Duration = Duration::from_secs(2);
-/// There is no event for a free port.
+/// The pause between attempts to bind. The system has no notification for a port that becomes free.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// Binds an address, and waits for a short time while it is in use.
@@ -38,7 +39,8 @@ pub(crate) struct LocalhostListener {
 }
 
 impl LocalhostListener {
-    /// A node on 127.0.0.1 also listens on `::1`, if possible, since some clients try no other address.
+    /// Wraps a listener. If it is bound to 127.0.0.1, also tries to bind `::1`, since some clients resolve `localhost` to
+    /// that address and try no other.
     pub(crate) async fn of(listener: AnyListener, network: &AnyNetwork) -> LocalhostListener {
         let address = listener.local_addr();
         let ipv6 = match address {

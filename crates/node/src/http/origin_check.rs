@@ -1,8 +1,9 @@
-//! Protects queues from cross-origin requests.
+//! Protects queues from requests that web pages of other sites cause (cross-site request forgery).
 //!
-//! A browser lets any web page send forms and follow links to any address, including this machine. It reports the
-//! page's origin in headers that no page can change. A site may also resolve its own name to this machine, so that
-//! the browser treats both as one site (DNS rebinding): then the `Host` header still has that name.
+//! A browser lets any web page send forms and follow links to any address, including this machine. It reports the page's
+//! origin in the headers `Origin` and `Sec-Fetch-Site`, which no page can change, so foreign origins can be rejected. A
+//! site may also resolve its own name to this machine, so that the browser treats both as one site (DNS rebinding). The
+//! `Host` header then still has the site's name, so a node on a loopback address rejects host names that it does not trust.
 
 use std::net::IpAddr;
 
@@ -30,9 +31,9 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Checks which web pages may call the node.
 #[derive(Clone, Debug)]
 pub(crate) struct OriginCheck {
-    /// Additional host names of the node, whose pages may call it.
+    /// Additional host names of the node (`--host-name`). Web pages from these hosts may call the node.
     host_names: Vec<String>,
-    /// Whether the node listens on a loopback address. Otherwise clients may use any name for it.
+    /// Whether the node listens on a loopback address. Only then is the `Host` header checked.
     is_loopback_only: bool,
     /// Networks with operator access, besides this machine.
     admin_from: Vec<Subnet>,
@@ -69,7 +70,7 @@ impl OriginCheck {
         }
     }
 
-    /// For a router at this address, which has no operator.
+    /// Creates the check for a regional router that listens on `address`. A router grants no network operator access.
     pub(crate) fn of_router(address: IpAddr, host_names: Vec<String>) -> OriginCheck {
         OriginCheck {
             host_names,
@@ -132,7 +133,7 @@ impl OriginCheck {
         }
     }
 
-    /// Whether the name cannot belong to another site. Addresses never do.
+    /// Whether the host of `authority` cannot belong to another site: it is an IP address, a private name, or configured.
     fn is_trusted(&self, authority: &str) -> bool {
         let name = host_of(authority);
         name.parse::<IpAddr>().is_ok() || is_private(name) || self.is_configured(name)
@@ -145,8 +146,9 @@ impl OriginCheck {
     }
 }
 
-/// Rejects a browser's request that does not say which page has caused it. That is a link or an image, with plain HTTP
-/// and a host other than localhost. Other clients that call themselves Mozilla, such as PowerShell, name no language.
+/// Rejects a browser's request that does not say which page has caused it. Browsers send such requests for links and
+/// images, over plain HTTP to a host other than localhost. A browser is recognized by `Mozilla/` in `User-Agent` together
+/// with `Accept-Language`, which other clients that call themselves Mozilla, such as PowerShell, do not send.
 pub(crate) fn check_page_is_named(headers: &HeaderMap) -> Result<(), OriginError> {
     let agent = headers.get(USER_AGENT);
     let is_browser = agent.is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"))

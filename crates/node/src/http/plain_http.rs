@@ -1,4 +1,4 @@
-//! Restricts plain HTTP, if other callers must use TLS.
+//! Enforces the setting that callers on other machines must use TLS.
 
 use std::net::IpAddr;
 
@@ -23,7 +23,7 @@ pub(crate) const PLAIN_HTTP_PATHS: [&str; 6] = [
 pub(crate) struct TlsRequired;
 
 impl PlainHttp {
-    /// Rejects requests that others on the network could read.
+    /// Rejects an unencrypted request from another machine, unless plain HTTP is allowed from anywhere.
     pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
         let is_fine = self == PlainHttp::FromAnywhere
             || caller.to_canonical().is_loopback()

@@ -26,7 +26,7 @@ impl Refusal {
         }
     }
 
-    /// Adds the reason for programs, and the nodes that it is about.
+    /// Adds a machine-readable code for the reason, and the ids of the nodes that the refusal is about.
     pub(crate) fn with_code(
         self,
         code: RefusalCode,
@@ -39,7 +39,7 @@ impl Refusal {
         }
     }
 
-    /// Status 400.
+    /// A refusal with status 400 (Bad Request).
     pub fn bad_request(why: impl Display) -> Refusal {
         Refusal::new(StatusCode::BAD_REQUEST, why)
     }
@@ -56,12 +56,12 @@ impl Refusal {
         Refusal::new(StatusCode::CONFLICT, why)
     }
 
-    /// Status 500.
+    /// A refusal with status 500 (Internal Server Error).
     pub fn internal(why: impl Display) -> Refusal {
         Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, why)
     }
 
-    /// Status 503.
+    /// A refusal with status 503 (Service Unavailable).
     pub fn unavailable(why: impl Display) -> Refusal {
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, why)
     }

@@ -1,4 +1,7 @@
 //! Reads request bodies, within limits for each request and for the whole node.
+//!
+//! Small bodies are read without accounting. Once a body exceeds [`SMALL_BYTES`], it reserves its whole length in the
+//! node's [`BodyMemory`], and reading pauses until the reservation is granted. A request that waits too long is rejected.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -14,34 +17,35 @@ use zonemq_sqs::Unreadable;
 use crate::admission::Admission;
 use crate::body_memory::{BodyMemory, Reservation, SMALL_BYTES};
 
-/// A message of 1 MiB may need six times as much in JSON escapes; the rest is for other fields.
+/// The maximum size of a request body. A message of 1 MiB may need six times as much in JSON escapes; the rest is for other
+/// fields.
 const MAX_BODY_BYTES: usize = 8 << 20;
-/// What a body of unknown length reserves.
+/// The number of bytes that a large body of unknown length reserves while it arrives.
 const LIKELY_BYTES: usize = 2 << 20;
-/// Slower clients are disconnected. Their wait for memory does not count.
+/// How long a client may take to send a body. Time spent waiting for memory does not count.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Limits for reading and discarding the rest of a body that is too large.
+/// Limits for reading and discarding the rest of the body of a rejected request.
 const MAX_DRAINED_BYTES: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A large request waits at most this long for the memory of requests that are being executed.
+/// How long a large request waits for memory that is held by requests in execution, as opposed to slow uploads.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
-/// How often it checks what the memory is used for.
+/// How often a waiting request checks whether the memory is held by uploads or by requests in execution.
 const MEMORY_CHECK: Duration = Duration::from_millis(250);
 
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotRead {
     Unreadable(Unreadable),
-    /// Other requests have kept all memory.
+    /// Other requests have held the memory for bodies for too long.
     NoMemory,
 }
 
-/// Memory for the bodies of open requests. Clones share it.
+/// Reads request bodies, and accounts for the memory of the large ones. Clones share the accounts.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestBodies {
     memory: BodyMemory,
-    /// The part of it that is reserved for bodies which are still arriving.
+    /// Counts the part of `memory` that is reserved for bodies which are still arriving.
     arriving: BodyMemory,
     admission: Admission,
 }
@@ -55,7 +59,8 @@ impl RequestBodies {
         }
     }
 
-    /// Reads the whole body of a request. The caller keeps the reservation of a large one until it has the response.
+    /// Reads the whole body of a request. A large body comes with a reservation, which the caller keeps until it has the
+    /// response.
     pub(crate) async fn read(
         &self,
         mut body: Incoming,
@@ -65,7 +70,7 @@ impl RequestBodies {
             Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. })) => {
                 drain(body).await;
             }
-            // Decoding hundreds of large bodies in a row would delay the heartbeats.
+            // Large bodies pass admission control, because decoding hundreds in a row would delay Raft's heartbeats.
             Ok((ref large, Some(_))) => {
                 Box::pin(self.admission.admitted_with(large.len() as u64)).await;
             }
@@ -97,7 +102,7 @@ impl RequestBodies {
                 return Err(NotRead::Unreadable(Unreadable::TooLarge { limit_bytes }));
             }
             if reserved.is_none() && bytes as u64 > SMALL_BYTES {
-                // All at once: two bodies with half of their memory would block each other.
+                // Reserve the whole length at once: two bodies that each held half of their memory could deadlock.
                 let began = Instant::now();
                 reserved = Some(Box::pin(self.reserve(length as u64)).await?);
                 _arriving = Some(self.arriving.take(length as u64));
@@ -109,15 +114,16 @@ impl RequestBodies {
             if known.is_some() && reserved.is_some() {
                 whole.reserve_exact(length - whole.len());
             }
-            // Copied at once, so that the connection can use its buffer again.
+            // The part is copied immediately, so that the connection can reuse its read buffer.
             whole.extend_from_slice(&part);
         }
-        // A body of unknown length has reserved a guess.
+        // Replace the reservation by one of the real size. For a body of unknown length, it was a guess.
         let reserved = reserved.map(|_guess| self.memory.take(whole.len() as u64));
         Ok((whole.into(), reserved))
     }
 
-    /// Waits for memory. Slow uploads are no overload, so behind them a request waits as long as an upload may take.
+    /// Waits for a reservation of `bytes`. Slow uploads are not overload, so while they hold much of the memory, the wait
+    /// may last for [`BODY_TIMEOUT`]. Otherwise it ends after [`MEMORY_TIMEOUT`].
     async fn reserve(&self, bytes: u64) -> Result<Reservation, NotRead> {
         let mut reserving = pin!(self.memory.reserve(bytes));
         let (began, mut overloaded) = (Instant::now(), Duration::ZERO);
@@ -154,8 +160,8 @@ pub(crate) async fn discard<B>(request: &Request<B>, body: Incoming) {
     }
 }
 
-/// Closing a connection while the client still sends would reset it, and the client might never see the response. So
-/// the rest is read, within limits.
+/// Reads and discards the rest of a body, within limits. Closing a connection while the client still sends would reset it,
+/// and the client might never see the response.
 async fn drain(mut body: Incoming) {
     let dropping = async {
         let mut dropped = 0;
@@ -165,7 +171,7 @@ async fn drain(mut body: Incoming) {
             dropped += frame.data_ref().map_or(0, Bytes::len);
         }
     };
-    // Slower clients get a reset.
+    // After the timeout, the client gets a connection reset.
     let _ = timeout(DRAIN_TIMEOUT, dropping).await;
 }
 

@@ -29,9 +29,10 @@ use super::tls_acceptor::{ClientStream, TlsDetector};
 use crate::admission::Admission;
 use crate::body_memory::BodyMemory;
 
-/// The URL may contain a message, and have 64 KiB; the headers need the rest. Longer ones are rejected with 431.
+/// The maximum size of a request line with its headers. The URL may contain a message and have 64 KiB; the rest is for the
+/// headers. Longer requests are rejected with status 431.
 const MAX_HEAD_BYTES: usize = 128 << 10;
-/// Time for running requests to finish when the node stops.
+/// How long running requests may take to finish when the node stops.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Serves connections up to the limit until `stopping` turns true, then lets running requests finish. `answer` gets
@@ -53,14 +54,14 @@ pub(crate) async fn serve<L, A, F, B>(
 {
     let mut server = http1::Builder::new();
     server
-        // `TimeoutStream` distinguishes a slow header from an idle connection. It is polled after a response only if
-        // hyper has a timeout as well.
+        // `TimeoutStream` enforces the real timeouts. But hyper polls the stream after a response only if it has a timeout
+        // of its own, so it gets one that never ends earlier.
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT + HEADER_TIMEOUT)
         .max_buf_size(MAX_HEAD_BYTES);
     let graceful = GracefulShutdown::new();
-    // Not shared with requests: a connection that ends would wait for a slot that was given to its own last request,
-    // which is not polled any more.
+    // Paces the closing of connections. Requests have their own admission control: with a shared one, a closing connection
+    // could wait for a slot that was given to its own last request, which is no longer polled.
     let admission = Admission::default();
     let stalls = StallDetector::new();
     loop {
@@ -70,8 +71,8 @@ pub(crate) async fn serve<L, A, F, B>(
         };
         match accepted {
             Ok((stream, caller)) => {
-                // One connection is accepted beyond the limit: it signals to the others that clients wait. The rest
-                // wait in the system's queue.
+                // One connection is accepted beyond the limit, and waits here. That raises the flag which asks open
+                // connections to close. Further clients wait in the listen backlog.
                 let permit = tokio::select! {
                     permit = connection_limit.acquire() => permit,
                     _ = stopping.wait_for(|stopping| *stopping) => break,
@@ -100,8 +101,8 @@ pub(crate) async fn serve<L, A, F, B>(
                             request.extensions_mut().insert(transport);
                         }
                         let (pending, usage) = (requests.begin(), usage.clone());
-                        // Mapped, since an `async` block would be twice as large as its inner future, and thousands
-                        // of receivers wait here.
+                        // `map` is used because an `async` block would be twice as large as its inner future, and thousands
+                        // of waiting receives keep this future in memory.
                         answer(caller, request, guards.for_request()).map(move |mut answer| {
                             if let Some(free) = answer.headers_mut().get_mut(&FREE_CONNECTIONS) {
                                 *free = (usage.limit() - usage.open()).into();
@@ -113,12 +114,12 @@ pub(crate) async fn serve<L, A, F, B>(
                         })
                     });
                     let connection = server.serve_connection(TokioIo::new(stream), service);
-                    // Boxed, since it lives longer than it is awaited, and would enlarge the task.
+                    // Boxed, because the connection outlives the await below, and would enlarge the task.
                     let mut connection = Box::pin(watcher.watch(connection));
                     if let Err(error) = (&mut connection).await {
                         tracing::debug!(%error, "a client's connection ended");
                     }
-                    // Dropping the connection is most of the cost of closing it.
+                    // Dropping the connection is most of the cost of closing it, so wait for admission before that.
                     admission.admitted().await;
                 });
             }
@@ -135,7 +136,8 @@ pub(crate) async fn serve<L, A, F, B>(
     }
 }
 
-/// Finds out whether the client uses TLS; `None` if the client disconnects or the node stops before.
+/// Detects whether the client uses TLS, and performs the handshake if so. Returns `None` if that fails, or if the node
+/// stops first.
 async fn open(
     tls: Option<TlsDetector>,
     stream: Box<dyn ClientStream>,

@@ -20,7 +20,7 @@ pub(crate) trait ClientStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> ClientStream for S {}
 
-/// An accepted connection, or why there is none.
+/// A connection that is ready for HTTP, and whether it uses TLS.
 pub(crate) type Accepted = io::Result<(Box<dyn ClientStream>, Transport)>;
 
 /// Accepts connections with and without TLS.
@@ -42,14 +42,14 @@ impl TlsDetector {
         })
     }
 
-    /// Detects TLS. A handshake has the same timeout as the header of a request, from its first byte. Afterwards the
-    /// connection is idle, as after a response.
+    /// Detects TLS by the first byte, and performs the handshake. The handshake has the same timeout as a request header,
+    /// from its first byte.
     pub(crate) async fn accept(
         &self,
         stream: Box<dyn ClientStream>,
         requests: &Arc<ConnectionRequests>,
     ) -> Accepted {
-        // Has room for the inspected byte only: larger reads bypass the buffer.
+        // The buffer holds only the inspected byte, so later reads bypass it.
         let mut stream = BufReader::with_capacity(1, stream);
         if stream.fill_buf().await?.first() != Some(&TLS_HANDSHAKE) {
             return Ok((Box::new(stream), Transport::Plain));
@@ -59,6 +59,7 @@ impl TlsDetector {
             self.acceptor.accept(stream).await
         });
         let stream = shaken.await??;
+        // Count the handshake as a completed request, so that the idle timeout starts anew.
         drop(requests.begin());
         Ok((Box::new(stream), Transport::Tls))
     }

@@ -7,7 +7,7 @@ use zonemq_queue::ids::MessageId;
 
 use crate::http::refusal::Refusal;
 
-/// A number in the query string; `default` if absent, and an error message if it is invalid.
+/// Returns the number in the query parameter `name`, or `default` if it is absent. An invalid number is a bad request.
 pub fn number_in<N: FromStr + std::fmt::Display>(
     uri: &Uri,
     name: &str,
@@ -22,7 +22,7 @@ pub fn number_in<N: FromStr + std::fmt::Display>(
     })
 }
 
-/// A value in the query string.
+/// Returns the decoded value of the query parameter `name`.
 pub fn text_in(uri: &Uri, name: &str) -> Option<String> {
     let mut pairs = form_urlencoded::parse(uri.query()?.as_bytes());
     pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))

@@ -7,12 +7,12 @@ use zonemq_admin::diagnosis::partitions_unavailable;
 
 use crate::statistics::queue_history::Rates;
 
-/// A queue needs attention once its oldest message has waited for so long.
+/// How old the oldest message must be before a queue that is locked, unread or growing needs attention.
 const THRESHOLD_MILLIS: u64 = 30_000;
-/// Rates below this are rest.
+/// Rates below this many messages per second count as zero.
 const LEAST_RATE: f64 = 0.05;
 
-/// What is known of a queue.
+/// The facts about a queue from which the reason for its backlog is derived.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backlog {
     pub(super) visible: u64,
@@ -24,29 +24,29 @@ pub(super) struct Backlog {
     pub(super) first_receive_count: u32,
     /// Receivers that wait for a message at this moment.
     pub(super) waiting_receivers: usize,
-    /// Since when nobody has asked for messages, if it is known.
+    /// How long nobody has asked for messages, if that is known.
     pub(super) idle_millis: Option<u64>,
-    /// There are visible messages, but a receive returns none for so long, since their message groups are locked.
+    /// Set if there are visible messages, but all their message groups are locked: the time until one can be received.
     pub(super) locked_millis: Option<u64>,
-    /// Whether it gets dead letters of other queues.
+    /// Whether the queue is the dead-letter queue of other queues.
     pub(super) is_dead_letter_queue: bool,
-    /// Whether its replica has no leader with a majority.
+    /// Whether the queue's Raft group has no leader with a majority.
     pub(super) is_unavailable: bool,
-    /// The partitions in other groups than that of this replica.
+    /// For a spread queue, the partitions in Raft groups other than that of this replica.
     pub(super) other_partitions: Partitions,
 }
 
-/// The numbers of some partitions of a spread queue.
+/// Counts of the partitions of a spread queue, which is a queue that is divided over several Raft groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Partitions {
     pub(super) all: usize,
-    /// Those that do not answer, or have no leader.
+    /// The number of partitions that do not answer, or have no leader.
     pub(super) unavailable: usize,
-    /// The unavailable ones that this node has never seen.
+    /// The number of unavailable partitions whose message counts this node has never seen.
     pub(super) uncounted: usize,
 }
 
-/// Why a queue needs attention. Stable: tools read it.
+/// Why a queue needs attention. Tools read these names, so they must stay stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Condition {
@@ -60,7 +60,7 @@ pub(crate) enum Condition {
 }
 
 impl Condition {
-    /// Whether nothing but a person's action ends it.
+    /// Whether the condition lasts until a person acts. Such queues are listed first.
     pub(super) fn is_urgent(self) -> bool {
         matches!(
             self,
@@ -72,31 +72,31 @@ impl Condition {
 /// The main reason why messages wait.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Reason {
-    /// No request is served.
+    /// The queue serves no requests.
     Unavailable,
     /// Some partitions serve no requests.
     PartitionsUnavailable(Partitions),
     /// There are no messages.
     Empty,
-    /// They were moved here from other queues.
+    /// The messages are dead letters, which were moved here from other queues.
     DeadLetters,
-    /// Their message groups are locked for so many milliseconds more.
+    /// The message groups of all visible messages are locked for this many more milliseconds.
     Locked(u64),
-    /// Nobody has received for so many milliseconds.
+    /// Nobody has received for this many milliseconds.
     NobodyReceives(u64),
     /// Messages are received, but not deleted.
     NobodyDeletes(Rates),
-    /// None are deleted, and the first one has been received so many times.
+    /// No messages are deleted, and the first one has been received this many times.
     Redelivered(u32),
     /// More messages arrive than are deleted.
     Grows(Rates),
-    /// Consumers work on the queue.
+    /// Consumers delete messages, and the backlog does not need attention.
     Shrinks(Rates),
-    /// All messages were received, and not deleted yet.
+    /// No message is visible, and this many are in flight.
     WithConsumers(u64),
-    /// All messages are delayed.
+    /// All messages are delayed. The value is their number.
     Delayed(u64),
-    /// They have just arrived.
+    /// The messages have just arrived.
     New,
     /// This node has not led for long enough to tell.
     Unknown,
@@ -127,7 +127,7 @@ impl Backlog {
         if self.is_dead_letter_queue {
             return Reason::DeadLetters;
         }
-        // One retry is normal.
+        // A second receive is a normal retry, so only a third counts.
         let redelivered = (self.first_receive_count > 2 && deleted < LEAST_RATE)
             .then_some(Reason::Redelivered(self.first_receive_count));
         if self.visible == 0 {
@@ -140,7 +140,7 @@ impl Backlog {
         if let Some(left) = self.locked_millis {
             return Reason::Locked(left);
         }
-        // The time before the oldest message, when the queue may not have existed, does not count.
+        // Idle time counts only since the oldest message arrived. Before that, the queue may not even have existed.
         if let Some(idle) = self
             .idle_millis
             .map(|idle| idle.min(self.oldest_age_millis))
@@ -242,7 +242,7 @@ impl fmt::Display for Reason {
     }
 }
 
-/// A duration with two digits or so.
+/// Formats a duration in the largest unit of which it has at least two, such as `90 s` or `3 min`.
 pub(super) fn duration(millis: u64) -> String {
     let seconds = millis.div_ceil(1000);
     match seconds {

@@ -1,4 +1,5 @@
-//! Messages that are on their way to or from a queue, and wait in a channel between two queue groups.
+//! Shows the messages that are stuck on their way to or from a queue. A message whose destination is in another queue
+//! group, such as a dead letter or a topic's copy, waits in a *channel* until that group has accepted it.
 
 use zonemq_admin::messages::ChannelMessage;
 use zonemq_queue::channels::InChannel;
@@ -13,10 +14,10 @@ use super::context::InspectionContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};
 use crate::leader::arrivals::LONGEST_WAIT;
 
-/// Longer bodies are truncated.
+/// Bodies are truncated to this many characters.
 const BODY_CHARS: usize = 1_000;
 
-/// Those that have waited longest, in all groups that answer.
+/// Up to `limit` overdue messages to or from a queue, from all groups that answer, the longest waiting first.
 pub(super) async fn of_queue(
     node: &InspectionContext,
     queue: &QueueKey,
@@ -35,7 +36,7 @@ pub(super) async fn of_queue(
     all
 }
 
-/// Up to `limit` of each of these groups.
+/// The overdue messages to or from a queue in these local replicas, up to `limit` for each.
 pub(crate) async fn waiting_in(
     node: &InspectionContext,
     replicas: Replicas,
@@ -48,7 +49,7 @@ pub(crate) async fn waiting_in(
         if group.read(State::messages_in_channels) == 0 {
             continue;
         }
-        // On a clone, so that requests are not blocked.
+        // Search a clone of the state, so that requests are not blocked.
         let (state, queue, now) = (group.read(Clone::clone), queue.clone(), group.time().now());
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
         for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
@@ -76,7 +77,7 @@ fn overdue(
         .filter(is_overdue)
         .filter(|it| it.concerns(queue));
     found.map(move |it| {
-        // A published message is for several queues, and this is one of them.
+        // A published message may be for several queues. Show the requested queue as its destination if it is one of them.
         let to = it
             .destinations()
             .find(|to| *to == queue)

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the read-only views under `/admin` use.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Which queues use a dead-letter queue. Only the group of a source knows that, and it may have no replica on this node.
+//! Finds the source queues of dead-letter queues across Raft groups. A redrive policy is stored only in the group of the
+//! source queue, which may have no replica on this node, so all groups are asked, and the answer is cached.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -13,9 +14,9 @@ use super::queue_ranking::SourcesByQueue;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 
-/// Dead letters of more queues than this are not attributed.
+/// The maximum number of sources that are listed for one dead-letter queue.
 pub(super) const MAX_SOURCES: usize = 10;
-/// A group names no more dead-letter queues of other groups than this.
+/// The maximum number of dead-letter queues in other groups that one group reports.
 const MAX_QUEUES: usize = 5_000;
 /// The groups are asked at most this often, however many consoles there are.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,8 +24,8 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Dead-letter queues, each with some of its sources.
 pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
 
-/// The sources that are in another group than their dead-letter queue. Those of a group that does not answer are left
-/// out.
+/// The source queues that are in another group than their dead-letter queue, by that dead-letter queue. Groups that do not
+/// answer are left out.
 pub(super) async fn in_other_groups(node: &InspectionContext) -> Arc<SourcesByQueue> {
     if !node.groups.is_sharded() {
         return Arc::default();
@@ -46,7 +47,7 @@ pub(super) async fn in_other_groups(node: &InspectionContext) -> Arc<SourcesByQu
     all
 }
 
-/// The dead-letter queues that some groups use in other groups.
+/// The dead-letter queues in other groups to which the queues of these replicas refer.
 pub(crate) fn links_in(replicas: &[Arc<LeaderService>]) -> Links {
     let of_group = |replica: &Arc<LeaderService>| {
         replica.group.read(|state| {

@@ -1,4 +1,4 @@
-//! The paths of these views.
+//! The routes of the read-only views under `/admin`.
 
 use std::sync::Arc;
 

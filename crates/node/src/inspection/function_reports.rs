@@ -1,6 +1,8 @@
-//! The state of each function and its failed calls, as the process that calls it has reported them.
+//! Stores what triggers report: the state of each function, and its failed calls. A trigger is a separate process that
+//! calls a function with the messages of a queue, as AWS Lambda does.
 //!
-//! They are kept in memory only. An error may quote a message, so it is for those who may see bodies.
+//! The reports are kept in memory only. An error text may quote a message, so only callers who may see bodies may read
+//! them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,21 +16,21 @@ use zonemq_queue::time::Millis;
 
 use crate::http::url_query::message_id;
 
-/// A function is forgotten after three missed reports.
+/// How long a function's state is kept without a new report. That is three missed reports.
 const STATE_LIFETIME: Duration = Duration::from_secs(16);
 const MAX_FUNCTIONS: usize = 1_000;
-/// The oldest failed calls make room for new ones.
+/// The memory for failed calls. The oldest are dropped to make room for new ones.
 const MAX_CALLS_BYTES: usize = 2 << 20;
-/// The error of a trigger with its ellipsis. No name or ARN is longer.
+/// The maximum length of each reported text. A trigger cuts errors to 300 characters and an ellipsis; names are shorter.
 const MAX_CHARACTERS: usize = 301;
 
-/// The reports that this node has got.
+/// The reports that this node has received from triggers.
 #[derive(Debug, Default)]
 pub(crate) struct FunctionReports(Mutex<Reported>);
 
 #[derive(Debug, Default)]
 struct Reported {
-    /// By the ARN of the queue and the name, each with the time of its report.
+    /// The state of each function and the time of its report, by the ARN of its queue and its name.
     states: BTreeMap<(String, String), (FunctionState, Instant)>,
     calls: VecDeque<KeptCall>,
     calls_bytes: usize,
@@ -105,7 +107,7 @@ impl FunctionReports {
         current.map(|(state, _)| state.clone()).collect()
     }
 
-    /// The failed calls with this message.
+    /// The failed calls that included this message, as events of its timeline.
     pub(super) fn timeline_of(&self, id: MessageId) -> Vec<TimelineEvent> {
         let all = self.0.lock();
         let calls = all.calls.iter().filter(|it| it.messages.contains(&id));

@@ -1,4 +1,5 @@
-//! `/admin/functions`: takes the reports of the process that calls functions, and lists their states.
+//! `/admin/functions`: accepts the reports of triggers, which call functions with messages, and lists the functions'
+//! states.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use zonemq_admin::functions::FunctionReport;
 
 use super::context::InspectionContext;
 
-/// `GET /admin/functions`
+/// `GET /admin/functions`: the state of each function that was reported recently.
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<FunctionReport> {
     Json(FunctionReport {
         functions: node.functions.states(),
@@ -17,7 +18,7 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Fun
     })
 }
 
-/// `POST /admin/functions`
+/// `POST /admin/functions`: stores the report of a trigger.
 pub(super) async fn report(
     State(node): State<Arc<InspectionContext>>,
     Json(report): Json<FunctionReport>,

@@ -18,15 +18,16 @@ fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> Timeline
     }
 }
 
-/// The events of a message. `held_at` is the current time if a queue holds it: otherwise it may have been purged or have
-/// expired while it was hidden.
+/// Turns the recorded events of a message into its timeline. The end of a visibility timeout is no recorded event, and is
+/// inferred. After the last event, that is done only if a queue still holds the message at the time `held_at`: otherwise it
+/// may have been purged or have expired while it was hidden.
 pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
     held_at: Option<Millis>,
 ) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
-    // Until when the message is hidden, if nothing else happens to it.
+    // When the current visibility timeout ends, and in which queue.
     let mut hidden: Option<(Millis, &QueueKey)> = None;
     let mut was_sent = false;
     for event in &history.events {
@@ -74,7 +75,7 @@ pub(super) fn timeline_of(
                 timeout,
                 ..
             } => {
-                // With a timeout of zero, it stays in the queue.
+                // With a visibility timeout of zero, the message stays visible.
                 let timeout = Some(*timeout).filter(|timeout| timeout.0 > 0);
                 hidden = timeout.map(|timeout| (*at + timeout, queue));
                 let until = timeout.map_or_else(String::new, |timeout| {
@@ -151,7 +152,7 @@ fn published(at: Millis, topic: &TopicKey, subscriptions: u32, is_taken: bool) -
     }
 }
 
-/// The subscriber with this queue, in words.
+/// Names the subscriber whose messages go to this queue: the queue itself, or the HTTP endpoint that it buffers for.
 pub(super) fn subscriber(queue: &QueueKey) -> String {
     if queue.is_outbox() {
         format!("the HTTP endpoint of {}", queue.name)
@@ -160,7 +161,7 @@ pub(super) fn subscriber(queue: &QueueKey) -> String {
     }
 }
 
-/// The sentence for a subscriber that has got no copy.
+/// Explains why a subscriber has not received a published message.
 pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
     let why = match why {
         Miss::Filtered(Some(reason)) => format!("its filter rejected it, because {reason}"),
@@ -170,7 +171,7 @@ pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
     format!("not delivered to {}: {why}", subscriber(queue))
 }
 
-/// The first event of a copy.
+/// The first event of a message that a topic has delivered to a queue, as a copy of the published `original`.
 fn arrived(at: Millis, queue: &QueueKey, original: MessageId) -> TimelineEvent {
     let says = format!(
         "sent to {} by a topic, as the copy of a message",

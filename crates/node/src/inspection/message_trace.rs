@@ -25,10 +25,11 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
-/// A channel may deliver a published message repeatedly, and queues hold only the first content.
+/// The maximum number of log entries of one group that are examined for a published message. It can be in several, because
+/// delivery between groups may repeat, and queues refer only to the first.
 const MAX_DELIVERIES: usize = 8;
 
-/// The state of a message on one node. Stable: tools read it.
+/// The state of a message on one node. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(super) struct Trace {
     node: u64,
@@ -45,20 +46,20 @@ pub(super) struct Trace {
     message: Option<ShownMessage>,
     /// For a message that was published to a topic: the queues that hold copies.
     copies: Vec<String>,
-    /// The queues of other groups for which it waits in a channel.
+    /// The queues in other Raft groups to which the message is still being delivered.
     on_its_way_to: Vec<String>,
     /// The log entry that contains the message. Known while a queue holds the message, or while the entry is among
     /// the last of the log.
     entry: Option<EntryPosition>,
-    /// What happened to the message while this node led.
+    /// The events of the message while this node was the leader.
     life: Vec<TimelineEvent>,
-    /// Earlier events are not known.
+    /// The time from which events are known. Earlier ones are missing in `life`.
     life_since_millis: Option<u64>,
-    /// The clock of the events. Unlike the queue time in `now_millis`, no test advances it.
+    /// The current time on the clock of the events. Unlike the queue time in `now_millis`, no test advances it.
     life_now_millis: u64,
 }
 
-/// `GET /admin/messages/{id}`
+/// `GET /admin/messages/{id}`: the state and the timeline of a message on this node.
 pub(super) async fn here(
     State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
@@ -66,7 +67,7 @@ pub(super) async fn here(
     Ok(Json(trace_of(&node, message_id(&id)?).await))
 }
 
-/// The queue that holds a message, with its group.
+/// Searches these replicas for a message, and returns it with its replica and its queue.
 async fn find(
     node: &InspectionContext,
     replicas: Replicas,
@@ -97,7 +98,7 @@ pub(crate) async fn message_in(
     Some(json!(with_content(now, &message, content, Some(&links))))
 }
 
-/// Its whole body, or why that cannot be read.
+/// The whole body of a message, or why it cannot be read. `None` if no queue of these replicas holds the message.
 pub(crate) async fn body_in(
     node: &InspectionContext,
     replicas: Replicas,
@@ -111,7 +112,7 @@ pub(crate) async fn body_in(
 /// What this node knows of a message that no queue holds under its id.
 #[derive(Default)]
 struct Elsewhere {
-    /// The group and entry that have its content.
+    /// The replica and the index of the log entry that contain the message's content.
     entry: Option<(Arc<LeaderService>, u64)>,
     copies: Vec<String>,
     on_its_way_to: Vec<String>,
@@ -158,7 +159,7 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
             found.entry = index.map(|index| (service.clone(), index));
         }
     }
-    // A message leaves its channel a moment after it has arrived.
+    // A message stays in the channel between two groups for a moment after it has arrived, and must not be listed twice.
     let arrived: BTreeSet<&String> = found.copies.iter().collect();
     found.on_its_way_to.retain(|to| !arrived.contains(to));
     found
@@ -211,8 +212,8 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     }
 }
 
-/// The events of a message while this node led its groups, and since when they are known. They include the failed calls
-/// that were reported to this node.
+/// The events of a message that this node has recorded as the leader of any group, and the time since when they are known.
+/// They include the failed calls of functions that were reported to this node.
 fn timeline_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
@@ -258,7 +259,7 @@ pub(super) async fn body(
     Ok((headers, body).into_response())
 }
 
-/// Searches the last entries, which list the first of their messages.
+/// The index of the recent log entry that sent a message. The summary of an entry lists only its first messages.
 async fn entry_that_sent(group: &Group, id: MessageId) -> Option<u64> {
     let id = id.to_string();
     let entries = group.last_entries(MAX_RECENT_ENTRIES).await.ok()?;

@@ -18,7 +18,7 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::{message_id, text_in};
 use crate::status::node_status::peer_status;
 
-/// The answer to a query that has come over the link.
+/// Answers an [`Inspection`] that a peer has sent as JSON. Returns `None` if it is invalid or has no answer here.
 pub(crate) async fn answer_to_peer(node: &InspectionContext, request: &[u8]) -> Option<String> {
     answer(node, &serde_json::from_slice(request).ok()?).await
 }
@@ -78,7 +78,8 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
     }
 }
 
-/// The response of the leader, or of this node if there is none or if the request asks for it.
+/// Responds with the leader's answer to a query. This node answers itself if the leader is unknown or silent, or if the
+/// request has the parameter [`NODE_PARAMETER`].
 pub(super) async fn answer_of_leader(
     node: &InspectionContext,
     leader: Option<u64>,

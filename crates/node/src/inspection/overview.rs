@@ -23,17 +23,17 @@ use crate::statistics::message_counts::Counts;
 use crate::status::node_status::status_with_replicas;
 use crate::status::replicas::QueueNames;
 
-/// More queues than a person looks through.
+/// The maximum number of queues in an overview.
 const MAX_QUEUES: usize = 500;
 
-/// The state of a node. Stable: tools read it.
+/// The response of `/admin/overview`. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(super) struct Overview {
     #[serde(flatten)]
     status: Status,
     durable_index: u64,
     snapshot_index: u64,
-    /// False until the node knows that it has not lost any data.
+    /// Whether the node votes in elections. It does not until it knows that it has lost no data.
     votes: bool,
     /// On the leader, the durable index of each node; empty elsewhere.
     durable_indexes: Vec<DurableIndex>,
@@ -64,7 +64,7 @@ struct QueueOverview {
     in_flight: u64,
     delayed: u64,
     oldest_age_seconds: Option<u64>,
-    /// Long polls that wait at this node. On the leader, these are all.
+    /// The number of long polls that wait at this node. On the leader, that includes those of all nodes.
     waiting_receivers: usize,
     /// Messages sent, received and deleted through this node while it led, since its start.
     #[serde(flatten)]
@@ -124,7 +124,7 @@ pub(super) async fn overview_of(
     }
 }
 
-/// The first queues of all groups, and whether there are more. Those of a group that does not answer are left out.
+/// The first [`MAX_QUEUES`] queues of the cluster, and whether there may be more. Groups that do not answer are left out.
 async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
     let parts = GroupQuery::Overview
         .ask_all(&node.router, |replicas| ready(queues_in(&replicas)))
@@ -147,7 +147,7 @@ async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
     (queues.collect(), more)
 }
 
-/// A queue whose dead-letter sources are not known yet.
+/// A queue in one group's part of an overview. Its `dead_letter_sources` are filled in when the parts are merged.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OverviewEntry {
     key: QueueKey,
@@ -155,17 +155,17 @@ pub(crate) struct OverviewEntry {
     overview: QueueOverview,
 }
 
-/// The first queues of some groups.
+/// The first queues of each of these local replicas.
 pub(crate) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<OverviewEntry> {
     replicas.iter().flat_map(|it| first_queues(it)).collect()
 }
 
-/// The first queues of one group: one more than is shown, if there are so many.
+/// The first queues of one group: up to one more than [`MAX_QUEUES`], to show that there are more.
 fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();
     let message_counters = &service.message_counters;
-    // A clone, so that the other partitions can be looked up meanwhile.
+    // Read a clone, so that the state is not locked while the other partitions of spread queues are looked up.
     let state = service.group.read(Clone::clone);
     let now = state.queue_time(stamp);
     let all = state

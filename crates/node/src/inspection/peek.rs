@@ -25,14 +25,14 @@ use crate::leader::service::LeaderService;
 
 const MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
-/// For all bodies of a response; further ones are not included.
+/// The size limit for all bodies of one response. Further messages are listed without their bodies.
 const BODIES_BYTES: usize = 2 << 20;
-/// A search ends after so many messages, and can be continued from there.
+/// A search stops after this many messages. The next request can continue from there.
 const MAX_SEARCHED: usize = 10_000;
-/// Or after it has read so many bytes.
+/// A search also stops after it has read this many bytes.
 const SEARCHED_BYTES: usize = 64 << 20;
 
-/// Text that a message contains in its id, group, body or attributes, whatever the case.
+/// A search text in lower case. A message matches if its id, message group, body or attributes contain it in any case.
 struct Search(String);
 
 impl Search {
@@ -52,9 +52,9 @@ impl Search {
     }
 }
 
-/// `GET /admin/queues/{name}/messages?limit=N`, with `&region=REGION&account=ACCOUNT` if there are several queues of this
-/// name, `&search=TEXT` for those that contain a text, and `&after=N` to continue. Without these two, the response
-/// also has the messages `in_channels`. `&envelope` adds the envelopes of topics.
+/// `GET /admin/queues/{name}/messages?limit=N`. Add `&region=REGION&account=ACCOUNT` if there are several queues of this
+/// name, `&search=TEXT` to search, `&after=N` to continue, and `&envelope` for the SNS envelopes. Without `search` and
+/// `after`, the response also lists the messages that are stuck between groups, as `in_channels`.
 pub(super) async fn peek(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
@@ -79,8 +79,8 @@ pub(super) async fn peek(
     Ok(Json(peeked))
 }
 
-/// Peeks at one partition after the other: their keys rise in that order. Those that cannot be read are skipped, and named
-/// in the response. `None` if the queue does not exist.
+/// Peeks at the partitions of a queue one after the other, which is the order of their message keys. Partitions that cannot
+/// be read are skipped, and named in the response. Returns `None` if the queue does not exist.
 async fn peek_all(
     node: &InspectionContext,
     queue: &QueueKey,
@@ -142,7 +142,7 @@ async fn peek_all(
     Ok(Some(all))
 }
 
-/// The response as JSON; `None` if the queue does not exist, or this replica does not know its partition yet.
+/// Peeks at one local replica. Returns `None` if the queue does not exist, or this replica does not know its partition yet.
 pub(crate) async fn peek_in(
     node: &InspectionContext,
     replica: Arc<LeaderService>,

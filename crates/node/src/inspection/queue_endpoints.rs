@@ -1,4 +1,4 @@
-//! `/admin/queues`: all queues, one of them, and how it has changed during the last hour.
+//! `/admin/queues`: the list of all queues, the report on one queue, and its history during the last hour.
 
 use std::sync::Arc;
 
@@ -26,10 +26,11 @@ use crate::statistics::queue_history::{Curves, Window};
 
 const INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;
-/// With queue groups, each leader sends all queues up to the end of the page.
+/// The highest `offset` in a cluster with queue groups, where each leader must send all its queues up to the end of the
+/// page.
 const MAX_MERGED_OFFSET: usize = 5_000;
 
-/// The history of a queue. Stable: tools read it.
+/// The response with the history of a queue. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 struct QueueCurves {
     #[serde(flatten)]
@@ -52,7 +53,7 @@ pub(super) async fn list(
         let why = format!("offset can be at most {MAX_MERGED_OFFSET}: narrow the list with search");
         return Err(Refusal::bad_request(why));
     }
-    // Any node may have all queues of the page, and of those before it.
+    // Any one node may hold all queues up to the end of the page, so each is asked for that many.
     let first = QueueQuery {
         offset: 0,
         limit: query.offset + query.limit,
@@ -98,7 +99,7 @@ pub(super) async fn one(
     if answer.is_ok() || text_in(&uri, NODE_PARAMETER).is_some() {
         return answer;
     }
-    // Without a leader, any replica knows that the queue exists.
+    // The leader has not answered, so ask any replica of the queue's group.
     let here = async |_| QueueReport::detailed(&node, &queue).await;
     let report = GroupQuery::Report(queue.clone())
         .ask(&node.router, route, here)
@@ -120,7 +121,8 @@ pub(super) async fn one(
     }
 }
 
-/// `GET /admin/near-match?queue=NAME` or `?topic=NAME`: a question that names what may be meant, or no text.
+/// `GET /admin/near-match?queue=NAME` or `?topic=NAME`: responds with "Did you mean …?" if a similar name exists, and with
+/// an empty body otherwise.
 pub(super) async fn near_match(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
@@ -142,7 +144,7 @@ pub(super) async fn history(
 ) -> Result<Response, Refusal> {
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
-    // Without a replica, this node has recorded nothing of the queue.
+    // Without a replica of the queue's group, use the cluster's own group, which gives a window with empty curves.
     let service = route
         .local_service()
         .unwrap_or_else(|| node.groups.of_cluster().clone());

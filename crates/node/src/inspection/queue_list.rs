@@ -1,4 +1,5 @@
-//! A page of all queues, with their reports, as this node sees them.
+//! Builds a page of the list of queues. Each node ranks the queues of its replicas and returns a [`PagePart`], and the node
+//! that was asked merges the parts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,44 +21,44 @@ use crate::leader::service::LeaderService;
 use crate::queue_readings::{read_all_queues, read_queue};
 use crate::statistics::queue_history::{Curves, QueueReading, Window};
 
-/// All queues are read at most this often, however many consoles there are.
+/// How long the ranking of all queues is cached, so that its cost does not depend on the number of open consoles.
 const READ_PAUSE: Duration = Duration::from_secs(1);
-/// With very many queues, the pause is longer, so that ranking them takes the same share of the time.
+/// The ranking is cached for one [`READ_PAUSE`] for each this many queues, so that it takes a constant share of CPU time.
 const QUEUES_PER_PAUSE: usize = 2_500;
-/// Intervals of the small curves.
+/// The number of points in the small curve of each listed queue.
 const CURVE_INTERVALS: usize = 24;
 
-/// A page of queues. Stable: tools read it.
+/// A page of the list of queues. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(super) struct QueuePage {
     /// The node that has answered.
     node: u64,
     #[serde(flatten)]
     counts: QueueCounts,
-    /// Those that need attention come first, then those with traffic, then others with messages.
+    /// Queues that need attention come first, then those with traffic, then others with messages.
     queues: Vec<Value>,
     /// Why the queues of some groups are missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) incomplete: Option<String>,
 }
 
-/// The numbers of queues by what `show` can list.
+/// The number of queues for each value of the parameter `show`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct QueueCounts {
     all: usize,
     attention: usize,
     busy: usize,
     dead_letters: usize,
-    /// Queues that match the request.
+    /// The number of queues that match both `show` and `search`.
     matching: usize,
 }
 
-/// What some groups contribute to a page.
+/// One node's contribution to a page: the queues of some groups, each with its rank, its key and its JSON.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PagePart {
     counts: QueueCounts,
     queues: Vec<(Rank, QueueKey, Value)>,
-    /// The groups whose replicas have not applied their logs. Their spread queues are left to another partition.
+    /// The groups whose replicas have not applied their logs yet. Their spread queues must be listed by another group.
     #[serde(default)]
     pub(super) starting: Vec<u32>,
 }
@@ -66,7 +67,7 @@ pub(crate) struct PagePart {
 struct ListedQueue {
     #[serde(flatten)]
     report: QueueReport,
-    /// Visible messages during the last hour, or since the node started.
+    /// The number of visible messages over the last hour, or since the node started.
     curve: Vec<Option<u32>>,
 }
 
@@ -92,7 +93,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
     }
 }
 
-/// All queues of clients on this node, in the order in which they are listed.
+/// All queues of clients in this node's replicas, in the order in which they are listed. The result is cached.
 fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
     let mut latest = node.queue_readings.ranked.lock();
     if let Some((at, all)) = &*latest
@@ -108,7 +109,7 @@ fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<R
         Some(ranked(&replica, reading, elsewhere))
     });
     let mut all: Vec<Ranked> = ranked.collect();
-    // Stable: within a rank by account, region and name.
+    // The sort is stable, so queues of equal rank stay ordered by account, region and name.
     all.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
     let all = Arc::new(all);
     *latest = Some((Instant::now(), Arc::clone(&all)));
@@ -139,7 +140,8 @@ pub(crate) async fn part_in(
     PagePart { starting, ..part }
 }
 
-/// The spread queues of homes that cannot list them, according to their partitions in this replica.
+/// Lists the spread queues of the unavailable home groups `homes`, from their partitions in this replica. Returns `None` if
+/// this replica has not applied its log yet.
 pub(crate) async fn part_for_homes(
     node: &InspectionContext,
     replica: Arc<LeaderService>,
@@ -161,7 +163,7 @@ pub(crate) async fn part_for_homes(
     Some(part_of(node, &all, query, &elsewhere))
 }
 
-/// Those of these queues that a query asks for, each read from its replica.
+/// Selects the queues that a query asks for from a ranking, and reads the report of each from its replica.
 fn part_of(
     node: &InspectionContext,
     all: &[(&Ranked, &Arc<LeaderService>)],
@@ -173,7 +175,7 @@ fn part_of(
         all.iter()
             .filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search))
     };
-    // The history of this group began when the node started.
+    // Take the window from the cluster's own group, whose history began when the node started.
     let own = node.groups.of_cluster();
     let window = own
         .queue_history

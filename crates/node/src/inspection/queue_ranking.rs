@@ -11,14 +11,14 @@ use zonemq_queue::ids::QueueKey;
 use crate::cluster_query::queue_query::Show;
 use crate::statistics::queue_history::QueueReading;
 
-/// What was last found out about all queues.
+/// Caches for the list of queues: the latest ranking, and the latest sources of dead-letter queues.
 #[derive(Debug, Default)]
 pub(crate) struct QueueReadings {
     pub(super) ranked: Latest<Vec<Ranked>>,
     pub(super) sources: Latest<SourcesByQueue>,
 }
 
-/// A value, and when it was found.
+/// A cached value, with the time at which it was computed.
 type Latest<T> = Mutex<Option<(Instant, Arc<T>)>>;
 
 /// Dead-letter queues with their sources in other groups.

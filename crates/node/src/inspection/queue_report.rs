@@ -16,10 +16,10 @@ use crate::leader::service::LeaderService;
 use crate::queue_readings::read_queue;
 use crate::statistics::queue_history::{QueueReading, Rates};
 
-/// Messages among which locked groups are searched.
+/// How many of a FIFO queue's first messages are searched for locked message groups.
 const MAX_LOCKED: usize = 1_000;
 
-/// The state of a queue. Stable: tools read it.
+/// The state of a queue. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct QueueReport {
     name: String,
@@ -27,16 +27,16 @@ pub(crate) struct QueueReport {
     account: String,
     region: String,
     fifo: bool,
-    /// The Raft group that holds it: a queue group, or 0 for the cluster's own group.
+    /// The Raft group that holds the queue, or the home group of a spread queue. 0 is the cluster's own group.
     group: u32,
-    /// If it is spread: its partitions, the one in `group` first.
+    /// The partitions of a spread queue, beginning with that in `group`. Empty for other queues.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     partitions: Vec<PartitionReport>,
     visible: u64,
     in_flight: u64,
     delayed: u64,
     oldest_age_seconds: Option<u64>,
-    /// Long polls that wait at this moment. For a spread queue, the nodes on which any wait.
+    /// The number of long polls that wait now. For a spread queue, the number of nodes on which any wait.
     waiting_receivers: usize,
     #[serde(flatten)]
     rates: Rates,
@@ -44,25 +44,25 @@ pub(crate) struct QueueReport {
     /// The queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,
     needs_attention: bool,
-    /// Why it needs attention.
+    /// Why the queue needs attention.
     condition: Option<Condition>,
     /// Why messages wait, in a few words. Empty if there are none.
     reason: String,
 }
 
-/// A partition of a spread queue. Stable: tools read it.
+/// One partition of a spread queue. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize, Deserialize)]
 struct PartitionReport {
     group: u32,
-    /// Visible, in flight and delayed. As last seen, if it is not available.
+    /// The sum of visible, in-flight and delayed messages. For an unavailable partition, the last known sum.
     messages: u64,
     available: bool,
-    /// This node has not seen it since it started, so its messages are missing from all counts.
+    /// True if this node has not seen the partition since it started, so that its messages are missing from all counts.
     #[serde(default)]
     uncounted: bool,
 }
 
-/// What this node knows of the messages that wait in a queue.
+/// Gathers the facts that explain a queue's backlog. `elsewhere` has the dead-letter queues with sources in other groups.
 pub(super) fn backlog_of(
     leader: &LeaderService,
     reading: &QueueReading,
@@ -92,7 +92,7 @@ pub(super) fn backlog_of(
     let others = others.iter().map(|it| it.reading);
     let waiting = others.clone().map(|it| it.waiting_nodes);
     backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
-    // Most queues are empty, and need no more.
+    // Most queues are empty, and the remaining facts do not matter for those.
     if holds.messages() == 0 {
         return backlog;
     }
@@ -146,7 +146,7 @@ impl QueueReport {
             uncounted: false,
         });
         let mut partitions: Vec<PartitionReport> = own.into_iter().chain(others).collect();
-        // Another partition may stand in for the home.
+        // List the home group first. It need not be this replica's group, which may be standing in for it.
         let home = replica
             .group
             .read(|state| state.directory().group_of_queue(key).0);
@@ -182,7 +182,7 @@ impl QueueReport {
         QueueReport::detailed_in(node, &replica, queue).await
     }
 
-    /// The same according to this partition.
+    /// Like [`Self::detailed`], but from the given replica, which may hold any partition of a spread queue.
     pub(crate) async fn detailed_in(
         node: &InspectionContext,
         replica: &LeaderService,

@@ -14,16 +14,16 @@ use crate::http::url_query::number_in;
 
 const ENTRIES: u64 = 20;
 
-/// The end of a node's log. Stable: tools read it.
+/// The end of a node's log. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
 pub(super) struct Log {
     node: u64,
-    /// 0 is the cluster's own group.
+    /// The number of the Raft group; 0 is the cluster's own group.
     group: u32,
     role: &'static str,
     term: u64,
     leader: Option<u64>,
-    /// Set on the leader only.
+    /// Whether the leader has recently heard from a majority. `None` on other nodes.
     hears_majority: Option<bool>,
     last_log_index: u64,
     durable_index: u64,
@@ -39,14 +39,14 @@ pub(super) struct Log {
 struct ShownEntry {
     #[serde(flatten)]
     entry: EntrySummary,
-    /// On this node's disk.
+    /// Whether the entry is synced to this node's disk.
     durable: bool,
     committed: bool,
     applied: bool,
 }
 
 impl Log {
-    /// The same with entries that fit into a line.
+    /// Shortens the summary of each entry so that it fits into a line.
     pub(super) fn shortened(mut self) -> Log {
         for shown in &mut self.entries {
             shown.entry.shorten();
@@ -69,7 +69,7 @@ pub(super) async fn log(
         .ok_or_else(missing)
 }
 
-/// `None` if this node has no replica of the group.
+/// The last entries of a group's log. Returns `None` if this node has no replica of the group.
 pub(super) async fn log_of_group(
     node: &InspectionContext,
     group: u32,

@@ -15,19 +15,19 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::number_in;
 use crate::routing::route::Route;
 
-/// What one node has recorded.
+/// The recent events of one node in one Raft group, with the end of that group's log.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OwnRecording {
-    /// Earlier releases always answer for the cluster's own group.
+    /// The number of the Raft group. Earlier releases always answer for the cluster's own group, 0.
     #[serde(default)]
     pub group: u32,
-    /// Its events.
+    /// The recorded events.
     pub recorded: Recorded,
-    /// The last entries of its log.
+    /// The last entries of the node's log.
     pub commands: Vec<EntryCommand>,
 }
 
-/// What this node has recorded during the last time.
+/// This node's recording of a group during the last `millis` milliseconds.
 pub(crate) async fn recorded_here(
     node: &InspectionContext,
     group: u32,
@@ -48,7 +48,7 @@ pub(crate) async fn recorded_here(
     OwnRecording {
         group,
         commands: entries.iter().map(EntryCommand::from).collect(),
-        // Last, so that its time is as close as possible to the arrival of the response.
+        // The events are read last, so that their clock reading is as close as possible to the arrival of the response.
         recorded: node
             .recorder
             .of_group(group)

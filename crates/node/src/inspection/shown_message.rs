@@ -9,10 +9,11 @@ use zonemq_queue::state::inspect::{InspectedMessage, MessageState};
 use zonemq_queue::time::Millis;
 use zonemq_sqs::shared::{Links, arn_of_topic, envelope};
 
-/// Longer bodies are truncated.
+/// Bodies are truncated to this many bytes.
 const BODY_BYTES: usize = 256 << 10;
 
-/// The message at a point in time: a state that has ended may still be recorded in the queue.
+/// Describes a message as of `now`. A delay or visibility timeout that has ended counts as visible, even if the queue has
+/// not recorded that yet.
 pub(super) fn shown_at(now: Millis, message: &InspectedMessage) -> ShownMessage {
     let (state, until) = match message.state.at(now) {
         MessageState::DelayedUntil(until) => ("delayed", Some(until.0)),
@@ -75,14 +76,15 @@ fn missing_body(why: String) -> ShownBody {
     }
 }
 
-/// The message with this content, or with the reason why there is none. With `links`, it also has its envelope.
+/// Describes a message with its content, or with the reason why that is missing. With `links`, a message from a topic is
+/// also shown in its SNS envelope.
 pub(super) fn with_content(
     now: Millis,
     message: &InspectedMessage,
     content: Result<Content, String>,
     links: Option<&Links>,
 ) -> PeekedMessage {
-    // Without a signature: the first one of a cluster would add its key to the log.
+    // The envelope is not signed, because a cluster's first signature would write its key to the log.
     let envelope = links.and_then(|links| {
         Some(envelope(
             message.notification.as_ref()?,

@@ -15,7 +15,7 @@ use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
 use crate::http::refusal::Refusal;
 
-/// `GET /admin/topics`
+/// `GET /admin/topics`: merges the topics of all groups, or asks the leader in a cluster without queue groups.
 pub(super) async fn topics(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,

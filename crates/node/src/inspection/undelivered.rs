@@ -1,5 +1,6 @@
-//! `/admin/undelivered`: the published messages that subscribers have not got, summed up from the events of this node.
-//! These outlast a deleted topic, so the sums still hold after a test has cleaned up.
+//! `/admin/undelivered`: counts the published messages that subscribers have not received. The counts come from the message
+//! events that this node has recorded. Those outlast a deleted topic, so the result is still there after a test has cleaned
+//! up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,13 +15,14 @@ use super::context::InspectionContext;
 use super::message_timeline::{not_delivered, subscriber};
 use crate::statistics::message_events::{EventKind, MessageEvent};
 
-/// Of topics, and of the subscribers of each.
+/// The maximum number of topics in the response, and of subscribers for each topic.
 const MAX_LISTED: usize = 100;
 
 #[derive(Default)]
 struct Sums {
     topics: BTreeMap<Arc<TopicKey>, Undelivered>,
-    /// The last publish, which the events of its subscribers follow, and whether any has taken it.
+    /// The latest publish, which the events of its subscribers follow: its id, its topic, and whether any subscriber took
+    /// it.
     current: Option<(MessageId, Arc<TopicKey>, bool)>,
 }
 
@@ -73,7 +75,7 @@ impl Sums {
     }
 }
 
-/// `GET /admin/undelivered`
+/// `GET /admin/undelivered`: the topics with messages that some subscriber has not received.
 pub(super) async fn here(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
     let replicas = node.groups.with_queues();
     let sum_up = move || {

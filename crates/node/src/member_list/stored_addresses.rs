@@ -1,10 +1,11 @@
-//! Keeps a copy of a cluster away from its original. The copy has the id and the key of the original, and stores the
-//! addresses of its nodes. If it called one of them, one history would replace the other.
+//! Keeps a cluster that runs on copied data folders from contacting the original cluster. The copy has the id and the key
+//! of the original, and its state stores the addresses of the original's nodes. If it called one of them, the two would act
+//! as one cluster, and one history would replace the other.
 //!
-//! So a node with copied data calls only configured addresses, and those from which it was called. That ends once the
-//! stored addresses belong to the cluster in which it runs (`address_reset.rs`): it erases those of all other nodes,
-//! and only then records its own. A state that has any configured address therefore has no address of the original, and
-//! an empty node that gets it can trust it.
+//! So a node with copied data distrusts the stored addresses. It calls only configured addresses, and those from which it
+//! was called, until `address_reset.rs` has replaced the stored ones. The reset first erases the addresses of all other
+//! nodes, and only then records this node's own. Therefore a state that contains any configured address has no address of
+//! the original, and an empty node that receives such a state can trust it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -14,15 +15,15 @@ use zonemq_queue::cluster::members::{Members, NodeAddresses};
 use crate::config::{Member, NodeConfig};
 use crate::folder_marks::FolderMark;
 
-/// Stands for an address that is not known. No node listens on port 0.
+/// The placeholder for an address that is not known. No node listens on port 0.
 pub(crate) const UNKNOWN: SocketAddr =
     SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
-/// Whether a node calls the addresses in the replicated state.
+/// Whether a node trusts the addresses in the replicated state, and connects to them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
     Full,
-    /// The node has started without data, and may get that of a copy.
+    /// The node has started without data. It trusts the state that it receives, unless that has no configured address.
     UnlessForeign,
     None,
 }
@@ -41,14 +42,14 @@ impl Trust {
     }
 }
 
-/// Whether a stored member has its configured address.
+/// Whether the stored peer address of member `id` is the configured one.
 pub(crate) fn agrees(configured: &[Member], id: u64, stored: &NodeAddresses) -> bool {
     configured
         .iter()
         .any(|it| it.id == id && it.peer.to_string() == stored.peer)
 }
 
-/// Whether no stored member has its configured address.
+/// Whether the members are known, and none has its configured peer address, as in data from another cluster.
 pub(crate) fn is_foreign(configured: &[Member], members: &Members) -> bool {
     let mut stored = members.nodes().iter();
     members.are_known() && !stored.any(|(id, it)| agrees(configured, *id, &it.addresses))

@@ -1,4 +1,5 @@
-//! Replaces the addresses in copied data, after which this node [trusts](crate::member_list::stored_addresses) them again.
+//! Replaces the node addresses in a copied data folder, which may be those of the original cluster. Afterwards this node
+//! [trusts](crate::member_list::stored_addresses) the stored addresses again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::member_list::stored_addresses::{UNKNOWN, agrees, is_foreign};
 
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Ends the distrust, if there is any.
+/// Waits until this node distrusts the stored addresses, which it usually never does, and then replaces them.
 pub(crate) async fn run(node: Arc<MembershipContext>) {
     node.member_list.until_distrusted().await;
     tracing::info!(
@@ -32,22 +33,22 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
     node.member_list.trust();
     node.member_list
         .update(&group.read(|state| state.members().clone()), &node.router);
-    // A restart must not pass through the old addresses again.
+    // Take a snapshot before the marker file is removed, so that a restart does not replay the old addresses from the log.
     let applied = group.applied_index();
     while group.status().snapshot_index < applied {
         group.take_snapshot().await;
         sleep(PAUSE).await;
     }
-    // A mark that stays only makes the next start do the same.
+    // If the marker file cannot be removed, the next start only repeats this procedure.
     let _ = disk.remove(&FolderMark::Copied.file(data)).await;
 }
 
-/// Replaces the addresses of the original. Returns `None` if the cluster does not serve.
+/// Erases the addresses of the original cluster, and records this node's own. Returns `None` if that must be retried.
 async fn reset(node: &MembershipContext) -> Option<()> {
     let (me, configured) = (node.config.own()?, &node.config.members);
     node.router.until_cluster_is_current().await.ok()?;
     let members = node.groups.members();
-    // Another leader has kept them up to date, or has replaced them.
+    // Another node leads, and has kept the addresses up to date or has replaced them already.
     if node.groups.cluster().led_term().is_none() && !is_foreign(configured, &members) {
         return Some(());
     }
@@ -56,13 +57,13 @@ async fn reset(node: &MembershipContext) -> Option<()> {
             node: node_id,
             addresses,
         }));
-        // A node may have been removed meanwhile.
+        // A rejection is ignored, since the node may have been removed meanwhile.
         node.router.execute(command, None).await.ok().map(drop)
     };
     let others = members.nodes().iter();
     let others =
         others.filter(|(id, it)| **id != me.id && !agrees(configured, **id, &it.addresses));
-    // Each of them that runs records its address again.
+    // Erase the other nodes' addresses first. Each node that runs then records its own again.
     let erased = others.map(|(id, it)| {
         let zone = it.addresses.zone.clone();
         record(

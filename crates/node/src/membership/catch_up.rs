@@ -1,34 +1,35 @@
-//! Tracks the replication progress of other nodes for the leader: a new node gets a vote only if it has kept up for a
-//! while.
+//! Tracks on the leader whether other nodes keep up with replication. A new node gets a vote only if it does, because a
+//! lagging voter could delay commits. A node keeps up while its durable log is at least as long as the leader's was a
+//! second ago, and it must do so for five seconds without a break.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A node keeps up if it has what the leader had this long ago: some entries are always in transit.
+/// A node keeps up if it has the entries that the leader had this long ago. Some entries are always in transit.
 const MAX_LAG: Duration = Duration::from_secs(1);
-/// After this time, a node counts as able to keep up with its vote.
+/// How long a node must keep up without a break before it may get a vote.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
 
 /// Replication progress of the other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct CatchUp {
-    /// Lengths of this node's log, the latest last.
+    /// Recent samples of the leader's last log index, oldest first. The first is about [`MAX_LAG`] old.
     log_lengths: VecDeque<(Instant, u64)>,
     /// Since when each node has kept up.
     keeps_up_since: BTreeMap<u64, Instant>,
 }
 
 impl CatchUp {
-    /// Records the durable index of each node, and the length of the leader's log.
+    /// Records the leader's last log index `length`, and `durable`, the pairs of a node id and its durable index.
     pub(crate) fn record(&mut self, now: Instant, length: u64, durable: &[(u64, u64)]) {
         self.log_lengths.push_back((now, length));
         let is_old = |mark: &(Instant, u64)| now.duration_since(mark.0) >= MAX_LAG;
         while self.log_lengths.get(1).is_some_and(is_old) {
             self.log_lengths.pop_front();
         }
-        // For a new leader, the oldest entry is more recent.
+        // On a new leader, the oldest sample is younger than `MAX_LAG`, and is used all the same.
         let due = self
             .log_lengths
             .front()
@@ -40,7 +41,7 @@ impl CatchUp {
         }
     }
 
-    /// Whether a node has kept up for a while.
+    /// Whether a node has kept up for [`STABLE_AFTER`].
     pub(crate) fn has_kept_up(&self, now: Instant, node: u64) -> bool {
         let since = self.keeps_up_since.get(&node);
         since.is_some_and(|since| now.duration_since(*since) >= STABLE_AFTER)

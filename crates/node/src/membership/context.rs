@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that changes of membership and of the rules version use.
 
 use std::sync::Arc;
 

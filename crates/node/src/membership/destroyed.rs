@@ -10,7 +10,7 @@ use zonemq_queue::command::Command;
 use super::plan::{MemberStatus, without_destroyed};
 use crate::routing::router::Router;
 
-/// Records the members without these nodes, or returns why that is not possible yet.
+/// Removes these nodes from the desired members, and gives their votes to others. The error says why that has failed.
 pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result<(), String> {
     let current = router.until_cluster_is_current().await;
     current.map_err(|error| error.to_string())?;
@@ -20,7 +20,8 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
         .values()
         .filter(|it| it.wanted == NodeRole::Voter);
     if voters.count() >= SAFE_COPIES {
-        // The member list will no longer show how many copies the operator wants.
+        // Record that the cluster was replicated, since the smaller member list will no longer show that the operator wants
+        // so.
         execute(
             router,
             Command::AccessKey(Box::new(AccessKeyCommand::note_replication())),

@@ -30,7 +30,7 @@ use crate::status::node_status::status_of;
 use crate::status::survey;
 
 const MEMBERS: &str = "/admin/members";
-/// The same limit as in `zonemq node`.
+/// The maximum length of a zone's name, as in `zonemq node`.
 const MAX_ZONE_LENGTH: usize = 32;
 
 pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
@@ -81,7 +81,7 @@ async fn list(
         is_needed_by_queue_groups: node.groups.may_need(member.id, &desired),
     });
     let mut listed: Vec<MemberInfo> = listed.collect();
-    // Nodes that are being removed.
+    // Add the nodes that are being removed, which only Raft's membership still has.
     let known = node.member_list.ids();
     let leaving = members.all().into_iter().filter(|id| !known.contains(id));
     listed.extend(leaving.map(|id| MemberInfo {
@@ -105,10 +105,10 @@ async fn list(
     Json(listed)
 }
 
-/// Queries the progress of all members at once.
+/// Asks all members concurrently for their status. Returns each with its desired role, and `None` if it does not answer.
 async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, Option<Status>)> {
     let known = node.groups.members();
-    // Includes nodes that have just joined.
+    // Update the list first, so that it includes nodes that have just joined.
     node.member_list.update(&known, &node.router);
     let mut asking = JoinSet::new();
     for member in node.member_list.current().iter().cloned() {
@@ -128,7 +128,7 @@ async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, 
                     .ok()
                     .and_then(|json| serde_json::from_str(&json).ok())
             };
-            // Another node may use its address now.
+            // Ignore the answer of another node that uses this member's address now.
             let status = status.filter(|it| it.id == member.id);
             (member, wanted, status)
         });
@@ -150,7 +150,7 @@ async fn change(
     {
         return rejoin(&node, *id, zone).await;
     }
-    // Waits for an election to end.
+    // Wait for a leader and a complete replica, since an election may be in progress.
     let is_served = node
         .groups
         .cluster()
@@ -169,7 +169,7 @@ async fn change(
         };
         return Err(Refusal::unavailable(why).with_code(code, []));
     }
-    // In a new cluster this takes only a moment.
+    // Wait until a new cluster has agreed on its rules version, which takes only a moment.
     let bootstrap_barrier = &node.router.bootstrap_barrier;
     bootstrap_barrier.wait(node.groups.cluster()).await;
     if !node.router.rules().supports_members() {
@@ -185,7 +185,8 @@ async fn change(
         MemberChange::Undrain { node } => Change::Undrain(node),
     };
     if node.groups.is_sharded() && !matches!(change, Change::Undrain(_)) {
-        // The change would never end, and might remove the last node that has the data of a group.
+        // Refuse while a group needs recovery: the change would never end, and might remove the last node with that group's
+        // data.
         let diagnosis = diagnose(&survey::ask_all(&node.status).await);
         if let Some((group, step)) = diagnosis
             .outages()
@@ -200,7 +201,7 @@ async fn change(
     Ok(Json(apply_change(&node, change).await?).into_response())
 }
 
-/// Returns the other members to a member that has lost its disk.
+/// Lets a member that has lost its disk join again under its id: checks the request, and responds with the other members.
 async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Result<Response, Refusal> {
     let seen = query_members(node).await;
     let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
@@ -262,7 +263,8 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     Ok(join_response(node, id))
 }
 
-/// A running member with an address of the new node. A member that is down may have moved.
+/// Finds a running member that uses an address of the new node, and returns its id and that address. A member that is down
+/// is no conflict, since it may have moved.
 async fn address_conflict(
     node: &MembershipContext,
     disk: u128,

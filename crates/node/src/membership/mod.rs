@@ -1,7 +1,7 @@
 //! Cluster membership: nodes that join, leave, or are replaced.
 //!
-//! The desired members are part of the replicated state (`queue/src/cluster/members.rs`). `plan` decides on them,
-//! `reconciler` changes Raft's membership accordingly, and `endpoints` serves requests of the operator.
+//! The desired members are part of the replicated state (`queue/src/cluster/members.rs`). `plan` computes them,
+//! `reconciler` changes Raft's membership to match, and `endpoints` serves the requests of the operator.
 
 pub(crate) mod address_reset;
 pub(crate) mod catch_up;

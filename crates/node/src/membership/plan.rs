@@ -1,4 +1,8 @@
-//! Decides which nodes vote after a change of members. Pure, so that tests cover every case.
+//! Decides which nodes vote after a change of members. This is pure logic, so that tests can cover every case.
+//!
+//! A cluster aims for three voters, or five if it has five zones; all other nodes are learners. Current voters keep their
+//! votes if possible, and a free vote goes to the zone with the fewest voters. A change is rejected unless a majority of
+//! the voters responds before and after it, or if it would newly put a majority of the voters into a minority of the zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +10,7 @@ use zonemq_queue::cluster::members::NodeRole;
 
 use super::zone_risk::{ZoneRisk, zone_risk};
 
-/// Three voters tolerate the loss of one. With this many zones, five are worth it, which tolerate the loss of two.
+/// From this many zones on, a group gets five voters, which tolerate two failures. Otherwise it gets three.
 const ZONES_FOR_FIVE_VOTERS: usize = 5;
 
 /// The best number of voters for a group in a cluster with this many zones.
@@ -14,13 +18,13 @@ pub(crate) fn voters_for_zones(zones: usize) -> usize {
     if zones >= ZONES_FOR_FIVE_VOTERS { 5 } else { 3 }
 }
 
-/// A member, as far as the plan depends on it.
+/// The facts about a member that the plan depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MemberStatus {
     pub(super) id: u64,
     pub(super) zone: String,
     pub(super) wanted: NodeRole,
-    /// Whether it responds now.
+    /// Whether the node responds now.
     pub(super) answers: bool,
 }
 
@@ -32,18 +36,18 @@ pub(super) enum Change {
     Replace(u64),
     /// Remove a node, and rearrange the votes of the others.
     Remove(u64),
-    /// Give its vote to another node, so that it can be stopped.
+    /// Give a node's vote to another node, so that it can be stopped.
     Drain(u64),
-    /// The same in a cluster with queue groups, where every node may have votes.
+    /// Like `Drain`, in a cluster with queue groups. The node need not vote here, since it may vote in other groups.
     DrainGroups(u64),
-    /// Allow it to vote again.
+    /// Allow a drained node to vote again.
     Undrain(u64),
 }
 
 /// The planned change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Plan {
-    /// Nodes whose desired role changes.
+    /// The nodes whose desired role changes, with the new role, or `None` for a removal.
     pub(super) wanted: Vec<(u64, Option<NodeRole>)>,
     /// Nodes that will vote.
     pub(super) voters: BTreeSet<u64>,
@@ -111,7 +115,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
     }
     let count = voters_after(change, voters, loses_vote.is_some(), &eligible);
     let mut after = choose(&eligible, count, Prefer::Voters);
-    // A recovery has to use the nodes that are left, in whatever zones they are.
+    // A recovery may have left too many voters in one zone. Move votes to other zones if that removes the risk.
     if change == Change::Grow && crowding(&before).is_some() {
         let balanced = choose(&eligible, count, Prefer::Zones);
         if crowding(&balanced).is_none() {
@@ -119,7 +123,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
         }
     }
     if let Some(leaving) = loses_vote
-        // Two voters are no safer than three of which one is down.
+        // Never shrink to two voters: they are no safer than three of which one is down.
         && (after.len() < count || (count < 3 && voters > 2))
     {
         let id = leaving.id;
@@ -136,7 +140,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
     Ok(difference(nodes, &after, leaving, change))
 }
 
-/// Removes destroyed nodes, however few are left, and gives their votes to others.
+/// The role changes that remove destroyed nodes and give their votes to others, however few nodes are left.
 pub(super) fn without_destroyed(
     nodes: &[MemberStatus],
     destroyed: &BTreeSet<u64>,
@@ -163,7 +167,7 @@ pub(super) fn without_destroyed(
     wanted
 }
 
-/// No node loses its vote. The leader gives one to this node if this makes the cluster safer.
+/// Makes a drained node a learner. No voter changes; the leader later gives it a vote if that makes the cluster safer.
 fn undrain(nodes: &[MemberStatus], id: u64) -> Result<Plan, PlanError> {
     let node = nodes.iter().find(|node| node.id == id);
     if node.ok_or(PlanError::Unknown(id))?.wanted != NodeRole::Drained {
@@ -218,14 +222,15 @@ fn voters_after(
     }
 }
 
-/// What counts first in the choice of voters.
+/// The first criterion in the choice of voters: keeping the current voters, or balancing the zones.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Prefer {
     Voters,
     Zones,
 }
 
-/// Prefers current voters and zones with few voters, and then nodes that respond.
+/// Chooses `count` voters greedily. Current voters and zones with few voters come first, in the order that `prefer` says,
+/// and then nodes that respond.
 fn choose<'n>(
     eligible: &[&'n MemberStatus],
     count: usize,

@@ -1,5 +1,6 @@
-//! Applies the desired members: updates the links of this node and, on the leader, Raft's membership. If the leader
-//! fails, its successor continues from the log.
+//! A reconciliation loop that brings the actual membership in line with the desired members in the replicated state. On
+//! every node, it updates the links to peers. On the leader, it changes Raft's membership one [`Step`] at a time. Each step
+//! follows from the current and the desired membership alone, so a new leader continues where the last one stopped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,20 +18,20 @@ use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::Unresponsive;
 use crate::member_list::addresses_of;
 
-/// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
+/// The shortest and the longest pause between rounds. The pause doubles while nothing changes.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 
-/// A removed node finishes the requests of its clients, and stops. The leader waits no longer than this.
+/// How long the leader waits for a removed node to finish its clients' requests and stop.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Whether there may be more to do at once.
+/// The result of a round. After a change, the next round follows soon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Round {
     Changed,
     Idle,
 }
 
-/// Runs until the node stops.
+/// Reconciles the membership in rounds, until the node stops.
 pub(crate) async fn run(node: Arc<MembershipContext>) {
     let [shortest, longest] = PAUSES;
     let mut pause = shortest;
@@ -46,7 +47,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
 
 #[derive(Debug, Default)]
 struct Reconciler {
-    /// State of the member list: its revision, and Raft's membership.
+    /// The revision of the desired members and the Raft membership with which the member list was last updated.
     applied: Option<(u64, Arc<GroupMembers>)>,
     catch_up: CatchUp,
     unresponsive: Unresponsive,
@@ -60,7 +61,8 @@ impl Reconciler {
     async fn run_round(&mut self, node: &MembershipContext) -> Round {
         let status = node.groups.cluster().status();
         if status.role == Role::Learner && status.hears_leader != Some(true) {
-            // A learner does not campaign. It may have moved, or been removed.
+            // A learner never campaigns, so it contacts its peers itself: its address may have changed, or it may have been
+            // removed.
             node.router.peers.greet(node.groups.cluster().id()).await;
         }
         let (members, rules) = node
@@ -76,7 +78,7 @@ impl Reconciler {
             return Round::Idle;
         }
         let me = node.config.id;
-        // The node stays until the others do not rely on it any more. If it leads, it removes itself from the voters.
+        // A removed node stops only once no group relies on it. If it leads, it first removes itself from the voters.
         if members.have_removed(me)
             && !node.groups.cluster().may_lead()
             && !node.groups.may_need(me, &members)
@@ -87,7 +89,7 @@ impl Reconciler {
         // A new leader may lack earlier decisions until it has applied an entry of its own term.
         let leads = status.role == Role::Leader && status.applied_term == status.term;
         if let Some(command) = changed_address(node, &members) {
-            // The next leader is asked again, and a node that lags behind sees the result later.
+            // A failure is ignored: the next round tries again while the stored address differs.
             let _ = node
                 .router
                 .execute(Command::Member(Box::new(command)), None)
@@ -123,7 +125,7 @@ impl Reconciler {
             answers: *id == node.config.id || self.catch_up.has_kept_up(now, *id),
         });
         let seen: Vec<MemberStatus> = seen.collect();
-        // Without enough responding nodes, nothing changes automatically.
+        // The plan fails if too few nodes respond, and then nothing changes automatically.
         let Ok(Plan { wanted, .. }) = plan(&seen, Change::Grow) else {
             return Round::Idle;
         };
@@ -145,7 +147,7 @@ impl Reconciler {
         let length = group.status().last_log_index;
         self.catch_up.record(now, length, &group.durable_indexes());
         let members = group.members();
-        // The other nodes refuse a node that was removed here, so its queue groups must have moved first.
+        // Peers refuse a node once it has left the cluster's own group, so its queue groups must have moved away first.
         let leaving = |id: &u64| {
             members.learners.contains(id)
                 && !wanted.learners.contains(id)
@@ -178,11 +180,11 @@ impl Reconciler {
     }
 }
 
-/// Records the current address of this node, if it has changed.
+/// The command that records this node's current addresses, if they differ from the stored ones.
 fn changed_address(node: &MembershipContext, members: &Members) -> Option<MemberCommand> {
     let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
-    // In copied data, the addresses of the other nodes must be erased first.
+    // In copied data, the addresses of the other nodes must be erased first (see `address_reset.rs`).
     (known.addresses != addresses && !node.member_list.is_distrusted()).then_some(
         MemberCommand::Move {
             node: node.config.id,

@@ -1,5 +1,9 @@
-//! Registers the release of this node. While it leads, also puts new rules in force once all nodes have supported
-//! them for long enough, and records the initial data that they need.
+//! Raises the rules version after a rolling upgrade, like a feature gate for the whole cluster.
+//!
+//! All replicas must apply the log in the same way, so new behaviour of the state machine belongs to a *rules version*,
+//! which changes through the log. Each node registers the highest version that its release knows. The leader raises the
+//! version only once every replica knows it, and has done so for `raise_after`, during which a downgrade is still possible.
+//! The leader also records the initial data that a version needs: the key for secrets, the cluster id and the members.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +22,7 @@ use zonemq_world::World;
 use super::context::MembershipContext;
 use crate::member_list::initial_members;
 
-/// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
+/// The shortest and the longest pause between checks. The pause doubles while nothing changes.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 #[derive(Clone, Debug)]
@@ -26,11 +30,13 @@ pub(crate) struct RulesUpgrade {
     pub(crate) me: u64,
     pub(crate) build: Build,
     pub(crate) raise_after: Option<Duration>,
+    /// Set to true while no version is due to be raised and no initial data is missing. A new cluster's requests wait for
+    /// that.
     pub(crate) settled: watch::Sender<bool>,
 }
 
 impl RulesUpgrade {
-    /// Runs until the node stops.
+    /// Registers this node's release, and raises the rules version when that is due. Runs until the node stops.
     pub(crate) async fn run(self, node: Arc<MembershipContext>) {
         let [shortest, longest] = PAUSES;
         let mut pause = shortest;
@@ -38,10 +44,10 @@ impl RulesUpgrade {
         loop {
             let next = self.next(&node);
             if let Some(command) = next.clone() {
-                // If this fails, the next leader is asked.
+                // If this fails, the next round tries again.
                 let _ = node.router.execute(command, None).await;
             }
-            // A node that lags behind does not see its own change yet.
+            // Hurry only after a new command. A node that lags behind repeats its command until it sees the effect.
             if next.is_some() && next != last {
                 pause = shortest;
             }
@@ -51,7 +57,7 @@ impl RulesUpgrade {
         }
     }
 
-    /// The next command, if any.
+    /// Returns the next command that this node should propose, if any, and updates `settled`.
     fn next(&self, node: &MembershipContext) -> Option<Command> {
         let group = node.groups.cluster();
         let now = group.time().now();
@@ -78,7 +84,7 @@ impl RulesUpgrade {
         let replicas = node.member_list.replicas(&group.members());
         let raised = self.raised(&cluster, &replicas, is_new, now);
         let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
-        // Bodies are encrypted from the first message on.
+        // The key is part of the initial data, so that bodies are encrypted from the first message on.
         let keyring = node.encryption.keyring_without_key(&cluster);
         let must_record_members = cluster.rules.supports_members() && !are_known;
         let has_initial_data = keyring.is_none() && !must_record_members;
@@ -90,7 +96,7 @@ impl RulesUpgrade {
             let command = keyring.new_key(node.world.random())?;
             return Some(Command::AccessKey(Box::new(command)));
         }
-        // Before any node can join: new nodes read it from the state.
+        // The cluster id is recorded before any node can join, because new nodes read it from the state.
         if cluster.rules.supports_members()
             && cluster_id.is_none()
             && leads
@@ -104,7 +110,7 @@ impl RulesUpgrade {
             return Some(Command::Member(Box::new(initial_members)));
         }
         let to = raised.filter(|_| leads)?;
-        // A new cluster passes through all versions at its start.
+        // A new cluster passes through all versions at its start, so only the last one is logged.
         if !is_new || to == node.config.build.knows {
             tracing::info!(
                 rules = to.0,
@@ -114,7 +120,7 @@ impl RulesUpgrade {
         Some(Command::RaiseRules { to })
     }
 
-    /// The next rules, if they may be put in force. In a new cluster there is no need for a downgrade.
+    /// The next rules version, if it may be put in force now. A new cluster does not wait, since nobody would downgrade it.
     fn raised(
         &self,
         cluster: &Cluster,

@@ -1,11 +1,11 @@
-//! Members that do not answer their leader: its log reports each of them once.
+//! Tracks the members that do not answer the leader, so that each outage is logged once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Longer than a restart.
+/// How long a node must be silent before that is logged. An ordinary restart takes less.
 const LOG_AFTER: Duration = Duration::from_secs(10);
 
 /// Since when each node has not responded, and whether this was logged.

@@ -1,5 +1,6 @@
-//! Checks the distribution of nodes over zones. Raft needs a majority of nodes, but the guarantee is a majority of
-//! zones.
+//! Checks the distribution of nodes over zones. Raft commits on a majority of the nodes, but zonemq promises that
+//! acknowledged data is in a majority of the zones. For example, with five nodes in the zones a, a, a, b and c, zone a
+//! alone is a majority of the nodes, and its loss could lose data.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,14 +12,14 @@ pub enum ZoneRisk {
     /// These zones contain a majority of the nodes, but are no majority of the zones: acknowledged data may exist in
     /// them only.
     Crowded {
-        /// The zones with most nodes.
+        /// The fewest zones that together contain a majority of the nodes.
         zones: Vec<String>,
         /// Number of all zones.
         of: usize,
     },
     /// If any of these zones fails, there is no majority, and nothing is acknowledged.
     Needed {
-        /// Each is required.
+        /// The zones whose failure would leave no majority.
         zones: Vec<String>,
     },
 }

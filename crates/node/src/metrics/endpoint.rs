@@ -1,4 +1,4 @@
-//! `/metrics`, and who may read it.
+//! The endpoint `/metrics`, and the check of which networks may read it.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub(crate) struct MetricsContext {
 )]
 pub(crate) struct CallerNotAllowed(IpAddr);
 
-/// Rejects callers outside of the allowed networks, if there are any.
+/// Rejects a caller outside of this machine, `metrics_from` and `admin_from`. If `metrics_from` is empty, all are allowed.
 fn check_caller(
     metrics_from: &[Subnet],
     admin_from: &[Subnet],

@@ -2,7 +2,7 @@
 
 use prometheus_client::registry::{Metric, Registry, Unit};
 
-/// A new metric in this registry.
+/// Creates a metric, and adds it to the registry.
 pub(super) fn metric<M: Metric + Clone + Default>(
     registry: &mut Registry,
     name: &str,
@@ -13,7 +13,7 @@ pub(super) fn metric<M: Metric + Clone + Default>(
     metric
 }
 
-/// The same with a unit, which is added to its name.
+/// Like [`metric`], with a unit, which is appended to the name.
 pub(super) fn metric_in<M: Metric + Clone + Default>(
     unit: Unit,
     registry: &mut Registry,
@@ -25,7 +25,7 @@ pub(super) fn metric_in<M: Metric + Clone + Default>(
     metric
 }
 
-// Indexes and counts stay far below 2^63.
+// Converts a value to the signed type of gauges. Indexes and counts stay far below 2^63.
 pub(super) fn gauge_value(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }

@@ -1,16 +1,16 @@
 //! The queues that a request for `/metrics` names, for example with `?queue=orders&queue=billing-*`.
 
-/// Each queue is compared with all of them.
+/// The maximum number of names in a request. Each queue is compared with all of them.
 const MAX_NAMES: usize = 100;
 
-/// Queues that have their own series even if others are busier.
+/// The queues that a scrape asks for. They get their own series even if others are busier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct NamedQueues(Vec<Name>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Name {
     Whole(String),
-    /// The beginning of names, which was followed by `*`. No queue has this character in its name.
+    /// A prefix of names, written with a trailing `*`. No queue has this character in its name.
     Prefix(String),
 }
 
@@ -35,7 +35,7 @@ impl NamedQueues {
         NamedQueues(vec![Name::Prefix(String::new())])
     }
 
-    /// Reads each parameter `queue`. Others are ignored.
+    /// Reads all parameters named `queue` from a query string.
     pub(super) fn in_query(query: &str) -> Result<NamedQueues, NamedQueuesError> {
         let parameters = form_urlencoded::parse(query.as_bytes());
         let values = parameters.filter(|(parameter, _)| parameter == "queue");
@@ -51,7 +51,7 @@ impl NamedQueues {
         Ok(NamedQueues(names))
     }
 
-    /// Whether the queue with this name is one of them.
+    /// Whether a queue matches any of the names or prefixes.
     pub(super) fn contain(&self, queue: &str) -> bool {
         self.0.iter().any(|name| match name {
             Name::Whole(name) => name == queue,

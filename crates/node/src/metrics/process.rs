@@ -18,7 +18,7 @@ pub(super) struct ProcessMetrics {
 }
 
 impl ProcessMetrics {
-    /// `registry` has no prefix.
+    /// Registers the metrics. `registry` must have no prefix, and `started` is the time since the Unix epoch.
     pub(super) fn new(
         registry: &mut Registry,
         started: Duration,

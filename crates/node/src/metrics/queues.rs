@@ -1,8 +1,9 @@
-//! Metrics of queues: their content as applied on this node, and messages that passed through them.
+//! Metrics of queues: their content as applied on this node, and the messages that passed through them.
 //!
-//! Queues that hold messages, and those that the request names, always have their own series, up to 20,000. Their
-//! series need up to 25 MB of text, so other queues only have theirs if they are among the busiest, whose series have a
-//! limit in bytes. The rest is summed up, so each queue is counted exactly once in each text.
+//! A cluster can have too many queues to give each its own series. Queues that hold messages, and those that the request
+//! names, always get them, up to 20,000 queues or about 25 MB of text. Other queues get them only if they are among the
+//! busiest that fit into [`MAX_SERIES_BYTES`]. The rest is summed up as `other_queues`, so each queue is counted exactly
+//! once.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -24,14 +25,14 @@ use crate::queue_readings::read_all_queues;
 use crate::routing::groups::Groups;
 use crate::statistics::message_counts::Counts;
 
-/// The most queues with their own series.
+/// The maximum number of queues with their own series.
 const MAX_QUEUES: usize = 20_000;
-/// The series of the busiest queues. All other metrics but those of topics need at most 150 kB, so with few topics, and few
-/// queues that hold messages, the text stays below 1 MB.
+/// The size limit for the series of the busiest queues. All other metrics except those of topics need at most 150 kB, so
+/// with few topics, and few queues that hold messages, the text stays below 1 MB.
 const MAX_SERIES_BYTES: usize = 850_000;
-/// Series of each queue.
+/// The number of series of each queue.
 const SERIES: usize = 8;
-/// The series of a queue in the text, without the values of their labels and their own values.
+/// The length of all series of one queue in the text, without its account, region, name and values.
 const EMPTY_SERIES_BYTES: usize = 492;
 
 /// The latest values of all queues. Clones share them.
@@ -42,7 +43,7 @@ pub(super) struct QueueMetrics(Arc<Mutex<Read>>);
 struct Read {
     shown: Vec<Queue>,
     others: Others,
-    /// Sums over all queues.
+    /// The sent, received and deleted messages of all queues together.
     moved: Counts,
     uncounted_groups: u64,
 }
@@ -55,7 +56,7 @@ struct Queue {
     moved: Counts,
 }
 
-/// Queues without their own series.
+/// The sums over the queues that have no series of their own.
 #[derive(Debug, Default)]
 struct Others {
     queues: u64,
@@ -64,7 +65,7 @@ struct Others {
 }
 
 impl Queue {
-    /// Activity of the queue: the busiest ones have their own series.
+    /// How busy the queue is: the messages that it holds, plus all that were sent, received and deleted.
     fn weight(&self) -> u64 {
         let Counts {
             sent,
@@ -76,7 +77,7 @@ impl Queue {
             .fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// Length of its series in the text.
+    /// The length of this queue's series in the text, in bytes.
     fn series_bytes(&self) -> usize {
         let labels: usize = labels(&self.key).iter().map(|(_, value)| value.len()).sum();
         let moved = [self.moved.sent, self.moved.received, self.moved.deleted];
@@ -94,7 +95,7 @@ impl Read {
     fn of(mut all: Vec<Queue>, named: &NamedQueues, max_bytes: usize, moved: Counts) -> Read {
         let mut others = Others::default();
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
-            // Stable, so that equally busy queues are selected by key each time.
+            // The sort is stable, so the same queues are selected each time among equally busy ones.
             all.sort_by_cached_key(|queue| {
                 (!named.contain(&queue.key.name), Reverse(queue.weight()))
             });

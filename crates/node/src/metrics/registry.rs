@@ -94,12 +94,12 @@ pub(crate) struct Metrics {
 }
 
 fn request_buckets() -> Histogram {
-    // 0.25 ms to about 33 s, since long polls are included.
+    // The buckets range from 0.25 ms to about 33 s, since long polls are included.
     Histogram::new(exponential_buckets(0.000_25, 2.0, 18))
 }
 
 impl Metrics {
-    /// `started` is the time since the Unix epoch.
+    /// Registers all metrics. `shown` is the TLS certificate, if any, and `started` the start time since the Unix epoch.
     #[expect(clippy::too_many_lines, reason = "a flat list of the metrics")]
     pub(crate) fn new(
         config: &NodeConfig,
@@ -246,7 +246,7 @@ impl Metrics {
             .observe(took.as_secs_f64());
     }
 
-    /// `usage` is `None` in a simulated world.
+    /// Reads all gauges, and renders the text. `usage`, the resource usage of the process, is `None` in the simulator.
     pub(super) fn render(
         &self,
         groups: &Groups,
@@ -284,7 +284,7 @@ impl Metrics {
         self.memory
             .read(&groups.of_cluster().memory.own.lock(), slowed);
         self.active_faults.set(gauge_value(active_faults as u64));
-        // Each group has a time of its own.
+        // Each group has its own clock, so report the largest offset.
         let offsets = groups
             .replicas()
             .filter_map(|it| it.group.time().wall_clock_ahead_millis());
@@ -304,7 +304,7 @@ impl Metrics {
         text
     }
 
-    /// A replica that has moved to another node has no series any more.
+    /// Removes the series of all groups, so that a replica which has moved to another node disappears.
     fn clear_groups(&self) {
         for family in [
             &self.is_leader,

@@ -13,13 +13,13 @@ use zonemq_world::{AnyWorld, World};
 
 use super::named_queues::NamedQueues;
 
-/// The pause after rendering, relative to its duration: this uses a hundredth of one processor.
+/// The pause after rendering is this many times its duration, up to `MAX_PAUSE`. So short texts use 1 % of a processor.
 const PAUSE_FACTOR: u32 = 100;
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// Callers that may wait at the same time. Each gets one text a second.
+/// The maximum number of callers that wait for a text at the same time.
 const MAX_WAITING: usize = 64;
 
-/// Renders the text on request.
+/// Serializes and paces the rendering of `/metrics`, and shares each result among the callers that waited for it.
 #[derive(Debug)]
 pub(crate) struct ScrapeLimiter {
     waiting: Semaphore,
@@ -41,7 +41,7 @@ struct Rendered {
     text: Bytes,
 }
 
-/// Why there is no text.
+/// Why a request for the metrics has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ScrapeError {
     #[error(
@@ -73,7 +73,7 @@ impl Default for ScrapeLimiter {
 }
 
 impl ScrapeLimiter {
-    /// A text with the series of these queues, whose rendering began after this call.
+    /// Returns a text for `named` whose rendering began after this call, either a shared one or a new one from `make`.
     pub(super) async fn render(
         &self,
         world: &AnyWorld,
@@ -94,7 +94,7 @@ impl ScrapeLimiter {
             sleep_until(next).await;
         }
         let begun = Instant::now();
-        // If this caller disconnects, rendering continues to its end.
+        // If this caller disconnects, the rendering still runs to its end, so set a pause for that case now.
         last.next = Some(begun + MAX_PAUSE);
         let rendered = world.compute(move || (make(&named), named)).await;
         let (text, named) = rendered.ok_or(ScrapeError::Failed)?;

@@ -13,9 +13,9 @@ use super::gauge::{gauge_value, metric};
 use crate::routing::groups::Groups;
 use crate::statistics::topic_counts::CopyCounts;
 
-/// The series of about 1,000 subscriptions.
+/// The size limit for all series of topics and subscriptions. About 1,000 subscriptions fit.
 const MAX_SERIES_BYTES: usize = 750_000;
-/// A series in the text at most, without the account, region and name of its topic.
+/// The greatest length of one series in the text, without the account, region and name of its topic.
 const EMPTY_SERIES_BYTES: usize = 155;
 
 type Labels = Vec<(&'static str, String)>;
@@ -61,7 +61,7 @@ impl TopicMetrics {
                 );
             });
         }
-        // Lost messages come first, then topics, and then the other subscriptions.
+        // Subscriptions that have dropped messages come first, then topics, and then the other subscriptions.
         all.sort_by_key(|(_, published, it)| {
             Reverse((
                 it.is_some_and(|it| it.1.dropped > 0),

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the placement of queue groups uses.
 
 use std::sync::Arc;
 
@@ -28,6 +28,7 @@ pub(crate) struct PlacementContext {
     pub(crate) peer_client: PeerClient,
     pub(crate) status: Arc<StatusContext>,
     pub(crate) slow_zones: Arc<SlowZonesContext>,
-    /// When an operator last accepted the loss of data, and the node whose data counts.
+    /// When an operator last accepted a loss of data with `/admin/recover`, and the id of the node whose data is to be
+    /// used.
     pub(crate) recovery: watch::Sender<Option<(Instant, u64)>>,
 }

@@ -1,4 +1,5 @@
-//! Sends the [report](crate::routing::reports) of this node to all others: regularly, and at once when there is news.
+//! Sends this node's [report](crate::routing::reports) on its groups and its disk to all other nodes, periodically and
+//! after each change. From these reports, a node learns the leaders of the groups of which it has no replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,11 +14,11 @@ use crate::message_kinds::Forwarded;
 use crate::routing::route::REPORT_TTL;
 use crate::space::disk::check_pause;
 
-/// News that comes together is reported together.
+/// The delay after a change, so that changes which come together go into one report.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
 const DETOUR_PAUSE: Duration = Duration::from_millis(500);
 
-/// Runs until the node stops.
+/// Sends reports to all other nodes, until this node stops.
 pub(super) async fn run(node: Arc<PlacementContext>) {
     let (mut news, mut placed) = (node.groups.news.subscribe(), node.groups.placed.subscribe());
     loop {
@@ -38,7 +39,7 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
         };
         // A disk that is nearly full is reported more often.
         let pause = check_pause(node.disk_monitor.disk());
-        // A slow peer holds up nothing: it sends its own report anyway.
+        // The next round does not wait for a slow peer, which sends its own report anyway.
         tokio::select! {
             () = send_to_all => {}
             () = sleep(pause) => {}
@@ -48,8 +49,8 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
     }
 }
 
-/// Without queue groups, only a node that hears no leader sends reports: the answers tell it of a detour. Ends when there are
-/// queue groups.
+/// Replaces [`run`] in a cluster without queue groups, and ends once it has some. Reports are then sent only while this
+/// node hears no leader. The answers show whether another node does, and can relay its requests (a detour).
 pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
     let (groups, config) = (&node.groups, &node.config);
     while config.takes_detours && !groups.is_sharded() {

@@ -14,10 +14,10 @@ use crate::routing::channel_delivery;
 use crate::routing::router::Router;
 use crate::spread::busy_queues;
 
-/// Applied entries whose events may wait to be handled.
+/// The capacity of the channel that carries the events of applied entries to the group's service.
 pub(crate) const WAITING_EVENTS: usize = 1024;
 
-/// `events` are those of the entries that the replica applies.
+/// Spawns the tasks of one replica into `tasks`. `events` delivers the events of the entries that the replica applies.
 pub(crate) fn start(
     router: &Router,
     service: &Arc<LeaderService>,

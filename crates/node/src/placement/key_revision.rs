@@ -1,5 +1,9 @@
-//! Helps a queue group whose leader has old access keys. If the group has seen newer ones, that leader serves nothing
-//! (`leader/queue_group.rs`). If not, it holds up a change of keys, as when its link to the cluster's leader is cut.
+//! Repairs a queue group whose leader has outdated access keys.
+//!
+//! Access keys are stored in the cluster's own group, and a queue group's leader reads them from its local replica of that
+//! group. This replica can lag, as when its link to the cluster's leader is cut. If the queue group has recorded a newer
+//! revision of the keys, its leader serves nothing (`leader/queue_group.rs`). If not, the leader delays a change of keys.
+//! In both cases, it tries to catch up, and otherwise transfers its leadership to a node that is up to date.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,7 +20,7 @@ use crate::status::survey;
 /// The pause between two checks, and the time in which the cluster's own group must answer.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs until the group ends.
+/// Checks once a second while this node leads the group. Runs until the group stops.
 pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let lead = || async {
         loop {
@@ -27,7 +31,7 @@ pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>
     service.while_leading(node.config.id, lead).await;
 }
 
-/// What fails here is tried again by the next check.
+/// Catches up or transfers leadership if this leader's keys are outdated. Failures are retried by the next check.
 async fn check(node: &PlacementContext, service: &LeaderService) {
     let awaited = service.awaited_entry.load(Relaxed);
     if !service.waits_for_cluster() && !lacks_entry(node, awaited) {
@@ -38,7 +42,7 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
     if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
         return hand_over(node, service, awaited).await;
     }
-    // If the entry is still missing, a recovery has removed it.
+    // This replica is current now. If the awaited entry is still missing, a recovery has removed it, so stop waiting.
     let _ = (service.awaited_entry).compare_exchange(awaited, 0, Relaxed, Relaxed);
     let (_, known) = service.revisions(node.groups.cluster());
     if known.keys < required.keys {
@@ -57,11 +61,12 @@ fn lacks_entry(node: &PlacementContext, index: u64) -> bool {
     node.groups.cluster().applied_index() < index && !is_injected(Bug::OutdatedLeaderStays)
 }
 
-/// Lets a node lead that knows more.
+/// Transfers leadership to a node whose replica of the cluster's own group is recent enough. `awaited` is the index in that
+/// group which a change of keys waits for.
 async fn hand_over(node: &PlacementContext, service: &LeaderService, awaited: u64) {
     let (mut statuses, group) = (survey::ask_all(&node.status).await, &service.group);
     if !service.waits_for_cluster() {
-        // This node serves, so only the awaited entry is worth an interruption.
+        // This leader still serves, so interrupt the clients only for a node that has the awaited entry.
         statuses.retain(|it| lacks_entry(node, awaited) && it.applied_index >= awaited);
     }
     let can_serve = |id| {

@@ -1,5 +1,6 @@
-//! While this node leads a queue group, moves its replicas to the nodes of the placement, and then hands leadership
-//! to the first of them, unless that one is slow. If the leader fails, its successor continues from Raft's membership.
+//! While this node leads a queue group, moves the group's replicas to the nodes that the placement names. Afterwards it
+//! transfers leadership to the first of these nodes, unless that one is slow or short of memory. If the leader fails, its
+//! successor continues from Raft's membership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,10 +22,11 @@ use crate::slow_zones::context::SlowZonesContext;
 
 /// The pause between two checks while something is to be done.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Each transfer of leadership interrupts clients, so a node that comes and goes gets it no more often than this.
+/// The minimum time between two transfers of leadership by this replica. Each interrupts clients, and the wanted leader may
+/// keep failing and returning.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
 
-/// Runs until the group ends.
+/// Runs until the group stops.
 pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let mover = Mover {
         router: &node.router,
@@ -72,7 +74,8 @@ impl Mover<'_> {
                 }
                 None | Some((_, Step::Settled)) => {
                     catch_up = CatchUp::default();
-                    // The sender lives as long as the node.
+                    // Nothing is to be done until the placement changes. The wait cannot fail, since the sender lives as
+                    // long as the node.
                     let _ = placed.changed().await;
                     continue;
                 }
@@ -96,7 +99,7 @@ impl Mover<'_> {
             voters.retain(|id| now.is_voter(*id));
         }
         let learners = placed.difference(&voters).copied().collect();
-        // A node serves its clients without a replica, so it has nothing to finish.
+        // A leaving replica is never waited for: its node can serve its clients without it, so it has nothing to finish.
         Step::next(
             me,
             &now,
@@ -106,8 +109,8 @@ impl Mover<'_> {
         )
     }
 
-    /// Takes a step that follows from this revision of the placement, unless there is a later one: this node's copy of
-    /// the cluster's own group may be old.
+    /// Takes a step that was planned from `revision` of the placement. First checks that this is still the latest revision,
+    /// because this node's replica of the cluster's own group may lag.
     async fn take(&self, step: Step, revision: u64) {
         let (router, id) = (self.router, self.group.id().0);
         if !matches!(step, Step::EndJoint(_)) {

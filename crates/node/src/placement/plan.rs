@@ -1,4 +1,10 @@
-//! Decides which nodes hold each queue group, and which of them leads it. Pure, so that tests cover every case.
+//! Decides which nodes hold each queue group, and which of them leads it. This is pure logic, so tests can cover every
+//! case.
+//!
+//! A placement lists the voters of each group, with the wanted leader first. The plan is a greedy local search that starts
+//! from the current placement, since each move copies a group's data. It fills up groups that lack voters. Then it moves
+//! single replicas while that spreads a group over more zones or, without crowding a zone, evens out the replicas per node.
+//! Last it evens out the leaders, along shortest chains of transfers (a breadth-first search).
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -9,12 +15,13 @@ use zonemq_queue::cluster::members::Placement;
 pub(super) struct Candidate<'m> {
     pub(super) id: u64,
     pub(super) zone: &'m str,
-    /// Whether it runs and has disk space. Otherwise it keeps its replicas, and gets more only if no other node can.
+    /// Whether the node runs and has disk space. A node that is not ready stays in its groups. It is added to one only if
+    /// no node in an equally good zone is ready, and no replica is moved to it for balance.
     pub(super) is_ready: bool,
 }
 
-/// Changes a placement as little as is needed. Afterwards each group has this many voters, in as many zones as
-/// possible, and replicas and leaders are spread evenly. An empty list of voters is a new group.
+/// Returns a placement that differs little from `before`, in which each group has `voters` voters in as many zones as
+/// possible, and replicas and leaders are spread evenly. An empty list in `before` is a new group.
 pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -> Placement {
     let mut plan = Plan {
         groups: before.clone(),
@@ -31,7 +38,7 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
             plan.groups[group].push(node);
         }
     }
-    // Each change makes zones less crowded, or else loads more even, so both loops end.
+    // Both loops end, because each change makes zones less crowded, or else loads more even.
     while let Some((group, at, node)) = plan.better_replica() {
         plan.groups[group][at] = node;
     }
@@ -43,8 +50,8 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
     plan.groups
 }
 
-/// The voters after the next move from `now` towards `wanted`. One voter is exchanged at a time, so the others stay
-/// a majority. Voters that `is_urgent` names go first.
+/// The voters after the next move from `now` towards `wanted`. One voter is exchanged at a time, so the others stay a
+/// majority. Voters for which `is_urgent` holds are replaced first.
 pub(super) fn next_voters<'z>(
     now: &BTreeSet<u64>,
     wanted: &BTreeSet<u64>,
@@ -56,7 +63,7 @@ pub(super) fn next_voters<'z>(
         return wanted.clone();
     };
     let mut next = now.clone();
-    // After a recovery, a group first gets all its copies back.
+    // A group with too few voters, as after a recovery, only gains one and loses none.
     if now.len() >= wanted.len() {
         next.remove(&leaving);
     }
@@ -86,7 +93,7 @@ impl Plan<'_> {
         leaders.filter(|it| **it == node).count()
     }
 
-    /// The voters of a group in a zone, without one node.
+    /// The number of a group's voters in a zone, not counting the node `without`.
     fn voters_in_zone(&self, group: usize, zone: &str, without: u64) -> usize {
         let others = self.inside(group).filter(|it| it.id != without);
         others.filter(|it| it.zone == zone).count()
@@ -137,8 +144,8 @@ impl Plan<'_> {
         best.map(|(_, change)| change)
     }
 
-    /// The shortest chain of transfers by which a node leads one group less, and one that leads far fewer gets one
-    /// more. Each transfer is a group, and the position of its next leader.
+    /// Finds the shortest chain of leadership transfers from node `busy` to a node that leads at least two groups fewer.
+    /// The nodes in between keep their number of groups. Each transfer is a group and the position of its next leader.
     fn leader_transfers(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
         let most = self.led_by(busy).checked_sub(2)?;
         let (mut reached, mut chains) =

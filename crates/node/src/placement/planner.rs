@@ -1,5 +1,5 @@
-//! Follows the placement in the cluster's own group, and changes it: bootstraps the queue groups, and moves them when
-//! nodes come and go.
+//! Maintains the placement of queue groups, which is stored in the cluster's own group. Every node publishes it to its
+//! local tasks. The leader of the cluster's own group updates it when nodes come and go. Any node may create the first one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use super::plan::{Candidate, plan};
 use crate::cluster_query::inspection::Inspection;
 use crate::membership::plan::voters_for_zones;
 
-/// Pauses between checks: after a change, and the longest. Each is twice as long as the one before.
+/// The shortest and the longest pause between checks. The pause doubles while the placement does not change.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 /// The longest pause while the clients of a new cluster wait for its queue groups.
 const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
-/// Runs until the node stops.
+/// Publishes and updates the placement, until the node stops.
 pub(crate) async fn run(node: Arc<PlacementContext>) {
     let [shortest, longest] = PAUSES;
     let (mut pause, warnings) = (shortest, LogThrottle::default());
@@ -32,7 +32,8 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
             pause = shortest;
         }
         if let Some(command) = next(&node, &members, &warnings).await {
-            // The directory ends the time in which a new cluster decides whether it requires signatures.
+            // A new cluster must record first whether it requires signatures, since it is no longer new once it has queue
+            // groups.
             let authenticator = &node.authenticator;
             if authenticator.record_requirement(&node.router).await.is_ok() {
                 // If this fails, the next round decides again.
@@ -45,11 +46,11 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
     }
 }
 
-/// Passes a new placement on to the other parts. Returns whether there is one.
+/// Publishes the placement to the other tasks of this node if it has changed. Returns whether it has.
 fn publish(node: &PlacementContext, members: &Members) -> bool {
     let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
     let before = node.groups.placed.borrow().revision();
-    // A recovery can bring back a revision.
+    // Compare the contents, because a recovery can bring back an earlier revision number.
     if groups == 0 || **node.groups.placed.borrow() == *members {
         return false;
     }
@@ -59,7 +60,7 @@ fn publish(node: &PlacementContext, members: &Members) -> bool {
              effect"
         );
     }
-    // A leader may add any of them at once.
+    // Update the links first, since a leader may add any of these nodes to its group immediately.
     node.member_list.update(members, &node.router);
     node.groups.placed.send_replace(Arc::new(members.clone()));
     true
@@ -103,10 +104,10 @@ async fn next(
         let are_bootstrapped = groups.all(|route| route.last_report().is_some());
         return are_bootstrapped.then(|| Command::Group(Box::new(GroupCommand::BeginDirectory)));
     } else if !node.groups.have_leaders() {
-        // A group without a majority cannot move. The placement must still tell where its data is.
+        // A group without a majority cannot move, and the placement must keep showing where its data is.
         return None;
     } else {
-        // The last report of a node that has just failed is still valid.
+        // Check that a node responds, because its last report stays valid for a while after it has failed.
         let responds = |id| id == node.config.id || node.groups.cluster().answers(id);
         let is_ready = |id| responds(id) && node.router.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);
@@ -123,7 +124,7 @@ fn place(members: &Members, placement: Placement) -> Command {
     }))
 }
 
-/// The command with which so many queue groups are bootstrapped, or why not all nodes can take part.
+/// The command that creates `groups` queue groups. Fails unless all nodes respond.
 pub(crate) async fn founding(
     node: &PlacementContext,
     members: &Members,
@@ -144,14 +145,16 @@ pub(crate) async fn founding(
     Ok(place(members, placement))
 }
 
-/// A queue group has as many voters as its zones justify, but no more than the cluster's own group.
+/// Plans the placement for the current members. A queue group gets as many voters as the zones justify, but no more than
+/// the cluster's own group has.
 fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool) -> Placement {
     let all = members.nodes();
     let voters = all
         .values()
         .filter(|it| it.wanted == NodeRole::Voter)
         .count();
-    // Without three copies, each further node with data would be one more that must not fail.
+    // With fewer than three voters, learners get no replicas: each further node with data would be one more that must not
+    // fail.
     let eligible = all.iter().filter(|(_, it)| match it.wanted {
         NodeRole::Voter => true,
         NodeRole::Learner => voters >= 3,

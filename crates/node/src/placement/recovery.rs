@@ -9,11 +9,11 @@ use zonemq_raft::{Group, RecoveryError};
 
 use super::context::PlacementContext;
 
-/// Long enough for the operator to recover the other nodes as well.
+/// How long an operator's decision applies. That is long enough to recover the other nodes as well.
 const DECISION_TTL: Duration = Duration::from_mins(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Recovers a replica once for each decision. Runs until it is dropped.
+/// Recovers this replica from the chosen node after each decision of an operator. Runs until it is dropped.
 pub(super) async fn follow_decisions(node: Arc<PlacementContext>, group: Arc<Group>) {
     let mut decisions = node.recovery.subscribe();
     loop {
@@ -23,7 +23,7 @@ pub(super) async fn follow_decisions(node: Arc<PlacementContext>, group: Arc<Gro
         {
             sleep(RETRY_PAUSE).await;
         }
-        // The sender lives as long as the node.
+        // The wait cannot fail, because the sender lives as long as the node.
         let _ = decisions.changed().await;
     }
 }

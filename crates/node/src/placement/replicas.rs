@@ -1,4 +1,8 @@
-//! Starts the replicas of queue groups that belong on this node, and gives up those that have moved elsewhere.
+//! Starts the replicas of queue groups that belong on this node, and deletes those that have moved elsewhere.
+//!
+//! Each queue group has a [`ReplicaSupervisor`] here, which loops: wait until the group is wanted on this node, run the
+//! replica, and remove it. A replica is removed only after the group's leader has reported a settled membership without
+//! this node, with a term and a commit index that are not behind the replica's own.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -22,17 +26,17 @@ use crate::full_nodes::queue_groups as full_nodes;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::{Absence, Route};
 
-/// How often a replica that was given up lets go of segments that have filled since.
+/// How often a removed replica releases the log segments that have filled since its removal, so that they can be deleted.
 const RELEASE_PAUSE: Duration = Duration::from_secs(5);
 
-/// What is needed to start the replicas of a node.
+/// The inputs of the task that runs this node's replicas of queue groups.
 pub(crate) struct Replicas {
     pub(crate) host: Arc<Host>,
-    /// What the log had when it was opened.
+    /// The contents of the write-ahead log for each group, as recovered at the start.
     pub(crate) stored: BTreeMap<GroupId, RecoveredGroup>,
     /// Where the leader of each group is published, beginning with group 1.
     pub(crate) leaders: Vec<watch::Sender<Leadership>>,
-    /// Gets the reason if a replica has ended, so that the node must stop.
+    /// Receives the reason if a replica stops unexpectedly, which forces the node to stop.
     pub(crate) ended: watch::Sender<Option<StopReason>>,
 }
 
@@ -67,13 +71,13 @@ impl Replicas {
                 );
                 tasks.spawn(async move { drop(ended.send_replace(Some(keeper.run(log).await))) });
             }
-            // The sender lives as long as the node.
+            // The wait cannot fail, because the sender lives as long as the node.
             let _ = placed.changed().await;
         }
     }
 }
 
-/// Looks after one queue group on this node.
+/// Starts and removes this node's replica of one queue group.
 struct ReplicaSupervisor {
     node: Arc<PlacementContext>,
     host: Arc<Host>,
@@ -95,7 +99,8 @@ impl ReplicaSupervisor {
         }
     }
 
-    /// Waits until the group belongs here, and runs its replica until it has moved on. Returns what is left of its log.
+    /// Waits until the group belongs here, runs its replica until the group has moved away, and removes the replica.
+    /// Returns what is left of its log.
     async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
         let (node, route) = (&self.node, self.route());
         let (events, applied) = mpsc::channel(WAITING_EVENTS);
@@ -133,7 +138,9 @@ impl ReplicaSupervisor {
         removed.map_err(|error| StopReason::Failed(error.to_string()))
     }
 
-    /// A replica that returns begins with the snapshot of a peer, and there is none if the group is abandoned.
+    /// Starts the replica: immediately if it has data, and otherwise once it is wanted here. A replica that returns to this
+    /// node needs a peer's snapshot. If the group's data is lost for good, there is none, so a recovery can order it to
+    /// start empty.
     async fn start_or_begin_anew(
         &self,
         log: RecoveredGroup,
@@ -175,8 +182,8 @@ impl ReplicaSupervisor {
         })
     }
 
-    /// The voters, if this node is to bootstrap the group. Only a current copy of the cluster's own group can tell: a node
-    /// with an emptied disk passes through the bootstrap again.
+    /// The group's first voters, if this node is the one to bootstrap it. The answer is confirmed with the leader of the
+    /// cluster's own group, because a node with an emptied disk replays the old bootstrap from that group's log.
     async fn initial_voters(&self) -> Option<Vec<u64>> {
         let node = &self.node;
         let voters = |members: &Members| {
@@ -191,8 +198,9 @@ impl ReplicaSupervisor {
         voters()
     }
 
-    /// Waits until the placement or the leader counts on this node. A replica that was here before begins with a snapshot
-    /// from after its time, so it waits for the entry by which a leader adds it.
+    /// Waits until the placement or the group's leader wants a replica on this node. If the node has had one before
+    /// (`was_here`), the placement is not enough while the group has a leader: the new replica must begin with a snapshot
+    /// from after the removal, so it waits until the leader has added it.
     async fn until_wanted(&self, was_here: bool) {
         let me = self.node.config.id;
         let mut placed = self.node.groups.placed.subscribe();
@@ -208,7 +216,7 @@ impl ReplicaSupervisor {
             if is_wanted {
                 return;
             }
-            // The senders live as long as the node.
+            // The waits cannot fail, because the senders live as long as the node.
             tokio::select! {
                 biased;
                 _ = release.tick(), if was_here => self.host.release_segments(self.id),
@@ -218,14 +226,14 @@ impl ReplicaSupervisor {
         }
     }
 
-    /// Waits until a leader that knows more than this replica reports that the group is settled without it. Returns the
-    /// last entry that it has committed.
+    /// Waits until a leader that is not behind this replica reports that the group has settled without this node. Returns
+    /// that leader's commit index.
     async fn until_moved(&self, group: &Group) -> u64 {
         let me = self.node.config.id;
         let mut reports = self.route().report.subscribe();
         loop {
             reports.mark_unchanged();
-            // The last report of a group that is lost does not concern the replica with which it begins anew.
+            // Use only a current report. An old one may be from a lost group, which this replica is starting anew.
             let report = self.route().current_report();
             if let Some(report) = report.filter(|it| it.members.standing(me).is_none()) {
                 let (own, placed) = (group.status(), self.node.groups.placed.borrow().clone());
@@ -236,12 +244,13 @@ impl ReplicaSupervisor {
                     return report.committed_index;
                 }
             }
-            // The sender lives as long as the node.
+            // The wait cannot fail, because the sender lives as long as the node.
             let _ = reports.changed().await;
         }
     }
 
-    /// Tells the router who leads: a replica knows it first, unless it is behind or no member any more.
+    /// Keeps telling the router who leads the group: the leader with the highest term, according to the local replica or to
+    /// the reports of other nodes. The replica knows it first, unless it is behind or no longer a member.
     async fn publish_leader(&self, replica: Option<&Group>) -> Infallible {
         let mut reports = self.route().report.subscribe();
         let (_none, unknown) = watch::channel(Leadership::default());

@@ -1,5 +1,10 @@
-//! Evaluates access policies. The leader does, since it has the newest ones. If signatures are not required, no
-//! policy applies.
+//! Decides whether a caller may execute a command, by the policy evaluation logic of AWS IAM.
+//!
+//! Two policies can apply: the resource policy of the queue or topic, and the identity policy of the caller's access key. A
+//! key without a policy has all permissions of its account. An explicit deny in either policy wins. Otherwise, within the
+//! owner's account one allow is enough, while a caller from another account needs both. The owner's root user can always
+//! repair a policy. The leader evaluates policies, since it has the newest ones. If signatures are not required, none
+//! applies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
@@ -18,7 +23,7 @@ use zonemq_queue::time::Millis;
 use super::condition_keys::{RequestContext, SNS_PRINCIPAL, arn, delivery_value};
 use super::requested_actions::{RequestedAction, requested_actions};
 
-/// Parsed policies that are cached: some more than a busy node needs.
+/// The capacity of each cache of parsed policies, which is cleared when it is full. A busy node needs fewer.
 const MAX_POLICIES: usize = 1_000;
 /// Actions that no policy can allow to other accounts, as in AWS.
 const OWNER_ONLY: [&str; 19] = [
@@ -54,15 +59,16 @@ const POLICY_REPAIR_ACTIONS: [&str; 4] = [
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Authorizer(Arc<Mutex<BTreeMap<(Kind, Age), Policies>>>);
 
-/// By their texts; `None` for an invalid policy.
+/// Parsed policies by their text; `None` for an invalid policy.
 type Policies = BTreeMap<String, Option<Arc<Policy>>>;
 
-/// The rules under which a policy was set.
+/// The rules version under which a policy was set. A policy keeps the meaning that it had then, so that an upgrade changes
+/// no decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Age {
-    /// Requests had [fewer condition keys](Policy::legacy).
+    /// The policy was set when requests had [fewer condition keys](Policy::legacy).
     Earlier,
-    /// ARNs had [no partitions](Policy::without_partitions).
+    /// The policy was set when ARNs had [no AWS partitions](Policy::without_partitions) such as `aws-iso`.
     WithoutPartitions,
     Current,
 }
@@ -82,24 +88,24 @@ enum Decision {
     NotAllowed(Kind),
 }
 
-/// What each of the two policies says.
+/// The separate decisions of the resource policy and the identity policy.
 struct PolicyResults {
     resource: PolicyDecision,
     /// `None` if the access key has no policy, and so all permissions of its account.
     identity: Option<PolicyDecision>,
 }
 
-/// Where policies are read.
+/// The replicated states from which policies are read.
 #[derive(Clone, Copy)]
 pub(crate) struct States<'s> {
-    /// The group of the queue or topic.
+    /// The state of the Raft group that holds the queue or topic.
     pub(crate) resources: &'s State,
-    /// The cluster's own group.
+    /// The state of the cluster's own group, which holds the access keys.
     pub(crate) keys: &'s State,
 }
 
 impl<'s> From<&'s State> for States<'s> {
-    /// For a group that has both.
+    /// Uses one state for both, as for a queue or topic in the cluster's own group.
     fn from(state: &'s State) -> States<'s> {
         States {
             resources: state,
@@ -212,7 +218,7 @@ impl Authorizer {
         };
         let says = |kind, text: &str, age, action: &str| match self.read(kind, text, age) {
             Some(policy) => policy.evaluate(&Request { action, ..request }),
-            // An invalid policy might have denied the request.
+            // An invalid policy counts as a deny, since it might have been meant to deny the request.
             None => PolicyDecision::Deny(None),
         };
         let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
@@ -398,7 +404,7 @@ impl Authorizer {
     }
 }
 
-/// The end of an explanation that names the condition keys of both policies that no request has.
+/// The suffix of an explanation. It names the condition keys in either policy that are never present in a request.
 fn absent_keys(of_resource: Option<&str>, of_access_key: Option<&str>) -> String {
     let policies = [
         (Kind::Resource, of_resource),

@@ -21,16 +21,16 @@ use super::requested_actions::RequestedAction;
 pub(super) const SNS_PRINCIPAL: &str = "sns.amazonaws.com";
 /// Value of `aws:PrincipalAccount` and `aws:userid` for unsigned requests.
 const ANONYMOUS: &str = "anonymous";
-/// Longer header values are cut.
+/// Header values are cut off after this many bytes.
 const HEADER_BYTES: usize = 1_024;
 
-/// A request of a client, as far as conditions refer to it.
+/// The facts about a client's request to which the conditions of a policy can refer.
 #[derive(Clone, Copy)]
 pub(super) struct RequestContext<'r> {
     pub(super) state: &'r State,
     pub(super) by: &'r Requester,
     pub(super) who: &'r VerifiedIdentity,
-    /// `None` if an operator only asks for an explanation.
+    /// The command of the request; `None` if an operator only asks for an explanation.
     pub(super) command: Option<&'r Command>,
     pub(super) now: Millis,
 }
@@ -72,7 +72,7 @@ impl RequestContext<'_> {
             ConditionKey::RequestTag(tag) => tag_value(request_tags(self.command?)?, tag),
             ConditionKey::SnsEndpoint => Some(self.subscriber()?.1.into()),
             ConditionKey::SnsProtocol => Some(self.subscriber()?.0.into()),
-            // Set for deliveries only.
+            // These keys are present only when a topic delivers to a queue.
             ConditionKey::PrincipalServiceName
             | ConditionKey::PrincipalServiceNamesList
             | ConditionKey::SourceAccount
@@ -126,7 +126,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// The ARN of the caller, in the partition of the resource.
+/// The ARN of the caller, in the AWS partition (such as `aws` or `aws-cn`) of the resource.
 pub(super) fn arn(
     by: &Requester,
     who: &VerifiedIdentity,
@@ -169,7 +169,7 @@ pub(super) fn delivery_value(
     key: &ConditionKey,
 ) -> Option<ContextValue> {
     match key {
-        // Deliveries stay inside the cluster.
+        // A delivery counts as secure transport, because it stays inside the cluster.
         ConditionKey::PrincipalIsAwsService | ConditionKey::SecureTransport => Some(true.into()),
         ConditionKey::PrincipalServiceName => Some(SNS_PRINCIPAL.into()),
         ConditionKey::PrincipalServiceNamesList => {
@@ -211,8 +211,8 @@ fn common_value(
     }
 }
 
-/// Names of condition keys are case-insensitive, keys of tags are not. An exact match wins; otherwise the key must be
-/// unambiguous.
+/// The value of the tag that a condition key names. Condition keys are case-insensitive, while tag keys are not. So an
+/// exact match wins, and otherwise exactly one tag must match in another case.
 fn tag_value(tags: &Tags, key: &str) -> Option<ContextValue> {
     let exact = tags.get(key);
     let mut alike = tags.iter().filter(|(tag, _)| tag.eq_ignore_ascii_case(key));

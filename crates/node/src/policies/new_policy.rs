@@ -1,4 +1,5 @@
-//! Policies that are being set: whether they must wait for the next rules, and warnings about their actions and condition keys.
+//! Checks a policy that is being set: whether all nodes support it yet, and whether it has unknown actions or condition
+//! keys.
 
 use zonemq_policy::{Kind, Policy, likely_meant};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
@@ -6,13 +7,13 @@ use zonemq_queue::command::Command;
 use zonemq_queue::queues::attributes::Change;
 use zonemq_queue::topics::command::TopicCommand;
 
-/// Why such a policy is not accepted yet.
+/// The error message for a policy for which [`needs_next_rules`] holds, while the cluster has an older rules version.
 pub(crate) const NEEDS_NEXT_RULES: &str = "Policies can have condition keys that requests never have, default values of variables, and ARNs of the \
      partitions aws-eusc and aws-iso ten minutes after all nodes run a release that supports them (rules version 10): \
      see `zonemq status`.";
 
-/// Whether nodes of earlier releases reject a policy, or would not apply it to the ARNs that this release gives out. If
-/// it were set under their rules, it would keep [their decisions](Policy::without_partitions).
+/// Whether a policy needs rules version 10, because earlier releases reject it, or would not apply it to the ARNs that this
+/// release gives out. If it were set before, it would keep [their interpretation](Policy::without_partitions) for good.
 pub(crate) fn needs_next_rules(kind: Kind, text: &str) -> bool {
     let is_extended =
         |policy: Policy| policy.absent_keys().next().is_some() || policy.has_default_values();
@@ -20,7 +21,7 @@ pub(crate) fn needs_next_rules(kind: Kind, text: &str) -> bool {
     partitions.iter().any(|it| text.contains(it)) || Policy::read(kind, text).is_ok_and(is_extended)
 }
 
-/// A sentence for each action in a policy that no request has, up to twenty.
+/// Returns a warning for each action in a policy that matches no request to zonemq, up to twenty.
 pub fn unknown_actions(policy: &str) -> Vec<String> {
     let of_queues = zonemq_sqs::OperationName::ALL
         .iter()
@@ -28,7 +29,8 @@ pub fn unknown_actions(policy: &str) -> Vec<String> {
     let of_topics = zonemq_sns::Operation::ALL
         .iter()
         .map(|it| format!("sns:{it}"));
-    // A batch needs the action of its entries. AWS's default policy of a topic has `Receive`.
+    // Batch operations are no actions: they need the action of their entries. `sns:Receive` is in AWS's default topic
+    // policy.
     let operations = of_queues
         .chain(of_topics)
         .filter(|it| !it.ends_with("Batch"));
@@ -45,7 +47,7 @@ pub fn unknown_actions(policy: &str) -> Vec<String> {
         format!("the action {action:.80} matches no request to zonemq{hint}")
     };
     let mut unknown = Vec::from_iter(Policy::actions_besides(policy, &known));
-    // Actions of other services are rarely mistakes.
+    // Actions of other services are rarely mistakes, so they come last.
     unknown.sort_by_key(|it| !it.starts_with("sqs:") && !it.starts_with("sns:"));
     unknown.into_iter().take(20).map(sentence).collect()
 }
@@ -55,7 +57,7 @@ pub fn unknown_actions(policy: &str) -> Vec<String> {
 pub(crate) struct NewPolicy<'c> {
     kind: Kind,
     text: &'c str,
-    /// The name of its queue, topic or user.
+    /// The name of the queue, topic or user that gets the policy.
     owner: &'c str,
 }
 

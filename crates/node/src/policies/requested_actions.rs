@@ -13,18 +13,18 @@ pub(super) struct RequestedAction<'r> {
     pub(super) resource: String,
     pub(super) owner: &'r str,
     pub(super) policy: Option<&'r str>,
-    /// The resource with the policy and the tags; `None` if it does not exist yet.
+    /// The queue or topic whose policy and tags apply; `None` for an action that concerns only the caller's account.
     pub(super) of: Option<PolicyOf<'r>>,
-    /// An action that is sufficient for access keys with an [earlier policy](zonemq_queue::cluster::legacy_policies): it used
-    /// to cover this one.
+    /// The action that covered this one in earlier releases. It is still sufficient for an access key with a [policy from
+    /// that time](zonemq_queue::cluster::legacy_policies).
     pub(super) formerly: Option<&'static str>,
-    /// Set if the action subscribes a queue to this topic: the queue's policy may allow it to the topic or to the
-    /// caller.
+    /// Set if the action is the permission of this topic to send to a subscribed queue. The queue's policy may grant it
+    /// either to the topic or to the caller.
     pub(super) topic: Option<&'r TopicKey>,
 }
 
-/// All actions that a command requires. None if the resource does not exist, which any caller may learn, or if the
-/// command is internal.
+/// All actions that a command requires. There are none for an internal command, or if the resource does not exist, which
+/// any caller may learn.
 pub(super) fn requested_actions<'r>(
     state: &'r State,
     by: &'r Requester,
@@ -54,7 +54,7 @@ pub(super) fn requested_actions<'r>(
                 formerly: Some("sns:CreateTopic"),
                 ..RequestedAction::in_account(by, "sns:TagResource", topic.arn())
             }],
-            // The group of each queue decides on it.
+            // Only queues of this Raft group are checked here. Every other queue is checked by its own group.
             on_topic => {
                 let queues = command.referenced_queues().into_iter();
                 let queues = queues.filter(|queue| state.is_home_of(queue));
@@ -141,7 +141,7 @@ impl<'r> RequestedAction<'r> {
         })
     }
 
-    /// Allows a topic to send to a queue, which need not exist yet.
+    /// The action that a topic needs to send to a queue, which need not exist yet.
     fn to_deliver(
         state: &'r State,
         topic: &'r TopicKey,
@@ -158,7 +158,7 @@ impl<'r> RequestedAction<'r> {
         }
     }
 
-    /// An action on no existing queue or topic: it belongs to the caller's account.
+    /// An action that concerns no existing queue or topic, such as a creation or a list. Its owner is the caller's account.
     fn in_account(by: &'r Requester, action: &str, resource: String) -> RequestedAction<'r> {
         RequestedAction {
             action: action.to_owned(),
@@ -191,7 +191,7 @@ impl<'r> RequestedAction<'r> {
                     ..RequestedAction::in_account(by, &action, topic.arn())
                 })
             }
-            // Sent by nodes of earlier releases.
+            // This older command is sent by nodes of earlier releases, and needs no permission.
             TopicCommand::Confirm { .. } => None,
             TopicCommand::Unsubscribe {
                 topic,

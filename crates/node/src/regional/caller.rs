@@ -6,8 +6,13 @@
 //!
 //! Times are in milliseconds. Release 0.3 neither sends nor reads the words in brackets.
 //!
-//! Its name marks a request as proxied. So a node that cannot verify it, because it has no cluster key, never takes the
-//! router for a caller on its own machine.
+//! The first three words are the client's address, its transport, and the router's port that it has called. The next three
+//! are a grant that renews the router's lease (see `leases.rs`). `SESSION SEQUENCE` is the request id of a receive that can
+//! be resumed at another node. `MOVES WAITED` says how often that receive has been resumed, and how long it has waited. The
+//! HMAC covers all other words.
+//!
+//! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
+//! verify the header still never takes the router for a caller on its own machine.
 
 use std::fmt::Write;
 use std::net::SocketAddr;
@@ -24,7 +29,7 @@ use super::leases::RouterGrant;
 use crate::routing::resumable::Resumable;
 
 const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
-/// In place of the signature, from a router without a key.
+/// The last word of the header, in place of the HMAC, if the router has no key.
 const UNSIGNED: &str = "unsigned";
 
 /// What a node would see of a caller if there were no router.
@@ -32,14 +37,14 @@ const UNSIGNED: &str = "unsigned";
 pub(super) struct Caller {
     pub(super) address: SocketAddr,
     pub(super) transport: Transport,
-    /// The port that it has called.
+    /// The router's port that the client has called.
     pub(super) port: u16,
     pub(super) grant: Option<RouterGrant>,
-    /// Only together with a grant.
+    /// The identity of a receive that can be resumed at another node. It is sent only together with a grant.
     pub(super) receive: Option<Resumable>,
 }
 
-/// The extension of a request that has come through a router.
+/// An HTTP extension that marks a request which has come through a router.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Routed {
     /// The address of the router.
@@ -85,13 +90,13 @@ impl Caller {
             let _ = write!(claim, " {number}");
         }
         let signature = key.map_or_else(|| UNSIGNED.to_owned(), |key| key.sign(&claim));
-        // Addresses and digits are valid in a header. No node would accept the other value.
+        // The conversion cannot fail, since all words are ASCII. If it did, nodes would reject the fallback value.
         let value = HeaderValue::try_from(format!("{claim} {signature}"));
         let value = value.unwrap_or(HeaderValue::from_static("invalid"));
         request.headers_mut().insert(HEADER, value);
     }
 
-    /// Without keys, the signature is not checked.
+    /// Parses the header, and verifies its HMAC against `keys`. If `keys` is empty, the HMAC is not checked.
     fn read(header: &HeaderValue, keys: &[RouterKey]) -> Option<Caller> {
         let (claim, signature) = header.to_str().ok()?.rsplit_once(' ')?;
         if !keys.is_empty() {
@@ -141,8 +146,9 @@ pub(crate) fn is_unsigned<B>(request: &Request<B>) -> bool {
     header.is_some_and(|it| it.as_bytes().ends_with(UNSIGNED.as_bytes()))
 }
 
-/// Makes a request of a router look as it did before the router, and returns its caller's address. The header is
-/// removed, so that no error message repeats it. Other requests come from `peer`.
+/// Makes a request from a router look as it did before the router, and returns the address of the original client. The
+/// header is removed, so that no error message repeats it. Returns `peer` for a request without the header, and if the node
+/// has no keys to verify it.
 pub(crate) fn restore<B>(
     request: &mut Request<B>,
     peer: SocketAddr,

@@ -1,5 +1,9 @@
-//! Which cluster a router belongs to. A restored copy has the key of its original, and may run at an address that the
-//! original has left. Pure.
+//! Decides which cluster a regional router belongs to. This is pure logic, without I/O.
+//!
+//! The cluster key is not enough: a cluster that was restored from a backup has the key of its original, and may run at an
+//! address that the original has left. So the configured addresses vote with the cluster id that they report. The router
+//! first chooses the cluster of a majority of them or, once all have been probed, the one with the most votes. It changes
+//! to another cluster only if all configured addresses report that one. Nodes of other clusters get no requests.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +23,7 @@ enum Identity {
 #[derive(Debug)]
 pub(super) struct ClusterChoice {
     configured: Vec<Address>,
-    /// For the configured addresses that were probed; `None` without a report.
+    /// The cluster that each configured address has reported in its latest probe; `None` if that probe has failed.
     latest: BTreeMap<Address, Option<Identity>>,
     chosen: Option<Identity>,
 }
@@ -47,7 +51,8 @@ impl ClusterChoice {
         }
     }
 
-    /// Returns whether the router has left its cluster for another one.
+    /// Records the result of a probe. `is_member` says whether the chosen cluster lists this node. Returns whether the
+    /// router has changed from one cluster to another.
     pub(super) fn note(
         &mut self,
         node: &Address,
@@ -76,7 +81,8 @@ impl ClusterChoice {
         wins && self.chosen.replace(best.clone()).is_some()
     }
 
-    /// Turns the report of a stranger into a refusal. A node that names no cluster is taken if it is a member.
+    /// Turns the report of a node that is not in the chosen cluster into a refusal. A node that names no cluster is
+    /// accepted if the chosen cluster lists it as a member, or has no name itself.
     pub(super) fn admit(&self, observation: Observation, is_member: bool) -> Observation {
         let why = match (identity(&observation), &self.chosen) {
             _ if is_injected(Bug::RouterMixesClusters) => return observation,

@@ -1,7 +1,10 @@
-//! The [leases](Lease) of routers at a node.
+//! A node's table of the [leases](Lease) of regional routers.
 //!
-//! All requests of a router share one lease, which each request and each probe renews. When the router gives up a
-//! request, it takes a new lease, and the old one expires.
+//! A request that a router has given up must not be executed much later, for example by a node that was paused. So a
+//! request may enter the log only while its lease is valid. All requests from one router to this node share a lease, which
+//! each request and each probe renews with a grant. When the router gives up a request, it switches to a new lease number,
+//! and the old lease expires. A grant is dated on this node's own clock, which the router learns from its probes, so a
+//! grant that was delayed on its way does not last longer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,29 +14,30 @@ use tokio::time::Instant;
 use zonemq_raft::timing::millis;
 use zonemq_raft::{Grant, Lease};
 
-/// A [`Grant`] as a router sends it.
+/// A [`Grant`] as a router sends it: the lease with the number `lease` is valid for `valid_millis` from `at_millis`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RouterGrant {
     pub(super) lease: u64,
-    /// On the clock that the node has reported.
+    /// When the router sent the grant, on the clock that this node reports in its probes.
     pub(super) at_millis: u64,
     pub(super) valid_millis: u64,
 }
 
-/// A router's estimate of the clock may be ahead by so many milliseconds.
+/// How many milliseconds a router's estimate of this node's clock may be ahead. A grant from further ahead is ignored.
 const ROUNDING: u64 = 10;
 
 #[derive(Debug)]
 pub(crate) struct RouterLeases {
     started: Instant,
-    /// Random, so that a grant for another process at this address is invalid.
+    /// The reading of the lease clock at `started`. It is random, so that a grant for an earlier process at this address is
+    /// out of range.
     first_reading: u64,
     by_number: Mutex<BTreeMap<u64, Lease>>,
 }
 
 impl RouterLeases {
     pub(crate) fn new(random: u64) -> RouterLeases {
-        // JSON can express it.
+        // Only 52 random bits are used, so that the clock fits into a JSON number without rounding.
         RouterLeases {
             started: Instant::now(),
             first_reading: random >> 12,
@@ -45,10 +49,11 @@ impl RouterLeases {
         self.first_reading + millis(self.started.elapsed())
     }
 
-    /// Returns the lease of a request, after its grant has renewed it.
+    /// Renews the lease that a grant names, unless the grant's time is implausible, and returns that lease.
     pub(crate) fn renew(&self, grant: RouterGrant) -> Lease {
         let mut all = self.by_number.lock();
         if !all.contains_key(&grant.lease) {
+            // A new lease appears, so forget those that no request holds any more.
             all.retain(|_, lease| lease.is_shared());
         }
         let lease = all.entry(grant.lease).or_default();

@@ -1,4 +1,5 @@
-//! The regional address: a router without state that passes each request to a node, and what nodes do for it.
+//! The regional address: one address for the whole cluster. A router without persistent state passes each request to a
+//! healthy node. This folder has that router, and the nodes' side of its probes and leases.
 
 pub(crate) mod caller;
 mod cluster_choice;

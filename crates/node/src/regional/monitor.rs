@@ -1,4 +1,5 @@
-//! Probes all nodes for a router, and follows the members of the cluster.
+//! The health checks of a regional router. One task for each node probes it ten times a second. The [`Monitor`] ranks the
+//! nodes by the results, learns the cluster's members from them, and publishes where requests go as a [`Choice`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,34 +29,36 @@ use crate::http::connection_limit::FREE_CONNECTIONS;
 use crate::tls::certificate::ShownCertificate;
 
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
-/// With the pause before a probe and the grace after it, a node is left within a second.
+/// A node counts as silent if a probe takes longer than this. Together with [`PROBE_PAUSE`] and the grace period of the
+/// ranking, the router abandons a silent node within a second.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
-/// A probe that takes this much longer may be lost, and gets a new connection. On a slow link, it must still renew the lease.
+/// How much longer a probe is awaited after [`SILENT_AFTER`], before it is repeated on a new connection. The wait is long
+/// because probes must still succeed on a slow link, to renew the router's lease.
 const LOST_AFTER: Duration = Duration::from_millis(2_500);
-/// Far more than a report or a certificate.
+/// The maximum size of a node's response. Reports and certificates are far smaller.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
-/// Far more than a cluster has.
+/// The maximum number of reported members that are probed. Real clusters have far fewer.
 const MAX_MEMBERS: usize = 256;
 
-/// Where requests go.
+/// The nodes to which the router currently sends requests.
 pub(super) struct Choice {
-    /// The best node first.
+    /// The nodes that may get requests, the best one first.
     pub(super) nodes: Vec<Arc<Upstream>>,
-    /// What is wrong with the nodes that do not report.
+    /// The reasons why other nodes have failed their probes, for error messages.
     pub(super) problems: String,
 }
 
 /// The task that keeps a [`Choice`] up to date.
 pub(super) struct Monitor {
     pub(super) world: AnyWorld,
-    /// Probed for ever, since all members that the router has learned of may go away.
+    /// The configured addresses. They are always probed, since all members that the router has learned of may go away.
     pub(super) first_nodes: Vec<Address>,
     pub(super) keys: Arc<[RouterKey]>,
     pub(super) choice: watch::Sender<Choice>,
 }
 
 impl Monitor {
-    /// Runs until it is dropped.
+    /// Probes the nodes and publishes the choice, until it is dropped.
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
@@ -83,7 +86,7 @@ impl Monitor {
                 });
             }
             self.publish(&ranking, &nodes);
-            // `observe` keeps the channel open.
+            // The channel never closes, because this task holds the sender `observe`.
             let Some((address, observation, way)) = observations.recv().await else {
                 return;
             };
@@ -94,7 +97,8 @@ impl Monitor {
                 (ranking, members) = Default::default();
             }
             let observation = cluster.admit(observation, members.contains(&address));
-            // A stranger gets no valid grant, so it executes no request that was meant for its predecessor.
+            // Only nodes of the chosen cluster get valid grants. So a foreign node at a member's former address executes no
+            // request that was meant for that member.
             if let (Observation::Reported(_), Some((node, _))) = (&observation, nodes.get(&address))
             {
                 node.set_probed(way);
@@ -115,7 +119,8 @@ impl Monitor {
             problems: ranking.problems(),
         };
         let has_started = ranking.len() >= nodes.len();
-        // First, so that a client that retries at once gets another node.
+        // Publish the new order before requests are given up below, so that a client which retries at once gets another
+        // node.
         let before = self.choice.send_replace(choice);
         if let Some(node) = first.filter(|_| before.nodes.first().map(|it| &it.address) != first) {
             tracing::info!(%node, "requests go to this node");
@@ -164,7 +169,7 @@ async fn keep_probing(
     }
 }
 
-/// Tries the keys in their order, since the node may have restarted with others.
+/// Requests a node's report. The keys are tried in order each time, since the node may have restarted with other keys.
 async fn probe(
     node: &Upstream,
     kept: &mut Option<Connection>,
@@ -193,7 +198,8 @@ async fn probe(
     }
 }
 
-/// Reads one of the paths for routers. Afterwards, `kept` has the connection if it can be used again.
+/// Sends a `GET` for one of the node's paths for routers, on the connection in `kept` if there is one. Afterwards, `kept`
+/// has the connection if it can be used again.
 async fn get<T: DeserializeOwned>(
     node: &Upstream,
     kept: &mut Option<Connection>,
@@ -203,7 +209,7 @@ async fn get<T: DeserializeOwned>(
     let request = Request::get(path).body(Full::default());
     let mut request = request.map_err(|error| Observation::Refused(error.to_string()))?;
     (request.headers_mut()).insert(HOST, HeaderValue::from_static("localhost"));
-    // An address without privileges. A node that requires TLS must answer too.
+    // The probe names a caller whose address has no privileges. It claims TLS, so that a node which requires TLS answers.
     let nobody = Caller {
         address: SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         transport: Transport::Tls,
@@ -233,7 +239,7 @@ async fn get<T: DeserializeOwned>(
     })
 }
 
-/// Asks the best node for a certificate with these names until there is one, and serves it.
+/// Asks the best node for a TLS certificate with these names until that succeeds, and installs it in `shown`.
 pub(super) async fn fetch_certificate(
     choice: watch::Receiver<Choice>,
     keys: Vec<ClusterKey>,

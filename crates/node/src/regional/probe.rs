@@ -1,4 +1,4 @@
-//! What a node tells routers: whether it can serve requests, and a certificate for their clients.
+//! The endpoints of a node for regional routers: a health report, and a TLS certificate for the router's clients.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,14 +25,14 @@ use crate::tls::certificate::Certificate;
 
 pub(super) const REPORT_PATH: &str = "/admin/router";
 pub(super) const CERTIFICATE_PATH: &str = "/admin/router/certificate";
-/// The purpose for which a certificate is sealed.
+/// The label that is authenticated with an encrypted certificate, so that it cannot be passed off as another secret.
 const SEALED: &str = "the certificate of a router";
-/// Far more names than a router has.
+/// The maximum number of names that a router may request for its certificate. Further names are ignored.
 const MAX_NAMES: usize = 100;
 /// A peer that has not answered a ping for this long is unreachable. Followers wait about as long for their leader.
 const PING_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// The response of [`REPORT_PATH`]. It describes the cluster's own group.
+/// A node's response at [`REPORT_PATH`]. Majority, term and leadership are those of the cluster's own Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Report {
     /// Whether a majority of the voters answers this node.
@@ -40,22 +40,22 @@ pub(super) struct Report {
     pub(super) can_serve: bool,
     pub(super) term: u64,
     pub(super) leads: bool,
-    /// The addresses for clients of all nodes, including those that are leaving.
+    /// The API addresses of all nodes, including those that are leaving.
     pub(super) members: Vec<String>,
-    /// Its name and id. Missing in release 0.3, and while the node has no data.
+    /// The name and id of the node's cluster. Missing in release 0.3, and while the node has no data.
     pub(super) cluster: Option<String>,
-    /// The clock for leases. Missing in release 0.3.
+    /// The node's clock, on which the router dates its grants (see `leases.rs`). Missing in release 0.3.
     pub(super) clock_millis: Option<u64>,
 }
 
-/// The response of [`CERTIFICATE_PATH`]: a certificate with its private key, sealed with each key of the cluster.
+/// The response at [`CERTIFICATE_PATH`]: a certificate with its private key, encrypted once with each cluster key.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SealedCertificate {
     sealed: Vec<String>,
 }
 
 impl SealedCertificate {
-    /// `None` if the nodes do not have this key.
+    /// Decrypts the certificate. Returns `None` if the node does not have this cluster key.
     pub(super) fn open(&self, key: &ClusterKey) -> Option<Certificate> {
         let sealer = Sealer::of_cluster(key);
         let open = |sealed: &String| sealer.open(SEALED, &from_hex(sealed)?).ok();
@@ -80,8 +80,9 @@ pub(crate) fn routes(
         )
 }
 
-/// A node that is cut off from its clients is cut off from routers too. Lost responses spare the probe, so that they
-/// reach the clients whose retries they are meant to test.
+/// Responds to a router's probe. Injected faults on clients' requests apply, so a node that is cut off from its clients is
+/// cut off from routers too. Faults on responses do not: the router must keep using the node, so that they reach the
+/// clients whose retries they are meant to test.
 async fn report(
     State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeases>)>,
 ) -> impl IntoResponse {
@@ -111,8 +112,9 @@ async fn report(
     ([(FREE_CONNECTIONS, "")], Json(report))
 }
 
-/// The query has the names of the router. One that listens on all addresses does not know its own, but this node sees it,
-/// and it may have the host name of any member.
+/// Issues a certificate for a router, with the names in the query. Two kinds of names are added: the router's IP address as
+/// this node sees it, which a router that listens on all addresses does not know, and the host names of all members, since
+/// the router may run on one of their machines.
 async fn certificate(
     State(node): State<Arc<SecretsContext>>,
     routed: Option<Extension<Routed>>,

@@ -1,6 +1,9 @@
-//! Which node gets new requests, and at which nodes the router stops waiting for responses. Pure.
+//! Ranks the nodes for a regional router by the results of their probes. This is pure logic, without I/O.
 //!
-//! Nodes are only compared with each other. If all are slow, or none has a majority, no request is given up.
+//! New requests go to the node with the best [`Reach`]. Among equals, a node that can serve is preferred, then the one with
+//! the highest term, then the leader. The router *leaves* a node whose reach has been worse than another's for [`GRACE`]:
+//! it stops waiting for that node's responses. Nodes are only compared with each other, so if all are silent, or all lack a
+//! majority, no request is given up.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,8 +14,8 @@ use zonemq_world::Address;
 
 use super::probe::Report;
 
-/// A node is left when another one has been better for this long. Longer than the pause between two probes, so that
-/// all nodes were asked after a change.
+/// How long another node must have had a better reach before a node is left. This is longer than the pause between two
+/// probes, so that all nodes have been probed again after a change.
 const GRACE: Duration = Duration::from_millis(150);
 
 /// The result of a probe.
@@ -21,15 +24,15 @@ pub(super) enum Observation {
     Reported(Report),
     /// There is no connection, or no response in time.
     Silent(String),
-    /// It is no node of this cluster, or none that knows routers.
+    /// The address responds, but not as a node of this cluster that accepts this router. The text is the reason.
     Refused(String),
 }
 
-/// How far a request would get, from worst to best.
+/// How far a request to a node would get. The variants are ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reach {
     Nowhere,
-    /// To the node, which is cut off from the majority.
+    /// A request reaches the node, but the node is cut off from the majority.
     Node,
     Majority,
 }
@@ -37,9 +40,9 @@ pub(super) enum Reach {
 #[derive(Debug)]
 struct Known {
     latest: Observation,
-    /// Whether it has reported since it last refused. Only such nodes get requests.
+    /// Whether the node has sent a report, and no refusal since. Only such nodes get requests.
     is_ours: bool,
-    /// Since when another node has been better.
+    /// Since when another node has had a better reach; `None` if none has.
     worse_since: Option<Instant>,
 }
 
@@ -104,13 +107,14 @@ impl Ranking {
         nodes.into_iter().map(|(node, _)| node).collect()
     }
 
-    /// The reach of a node, if it is to be left.
+    /// Returns the node's reach if the router should leave it, and `None` otherwise.
     pub(super) fn left(&self, node: &Address, now: Instant) -> Option<Reach> {
         let known = self.0.get(node)?;
         (now >= known.worse_since? + GRACE).then(|| known.reach())
     }
 
-    /// The members according to the first node, if it reaches a majority. Others may have missed a change.
+    /// The cluster's members according to the best node. If that node has no majority, it may have missed a change, so the
+    /// nodes that are already known are kept too.
     pub(super) fn members(&self) -> Option<Vec<Address>> {
         let report = self.0.get(*self.order().first()?)?.report()?;
         let known = self

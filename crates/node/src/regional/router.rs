@@ -1,5 +1,9 @@
-//! The server at the regional address. It sends each request to one node at most: if that may have executed it and
-//! does not respond, the client gets 503, and decides whether to repeat it. Only a [waiting receive](Resumable) moves on.
+//! The regional router: an HTTP reverse proxy in front of the nodes, which gives the cluster one address.
+//!
+//! A request is sent to at most one node. If that node may have executed it and does not respond, the client gets 503, and
+//! decides whether to repeat it. The only exception is a [receive](Resumable), which the router resumes at another node
+//! under the same request id. `monitor.rs` chooses the nodes, and `leases.rs` keeps a request that was given up from being
+//! executed later.
 
 use std::io;
 use std::net::SocketAddr;
@@ -51,33 +55,33 @@ use crate::memory_budget::MAX_BODIES_BYTES;
 use crate::routing::resumable::Resumable;
 use crate::tls::certificate::ShownCertificate;
 
-/// A receive is not resumed later than this: the longest wait time, and the default request timeout.
+/// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
 const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
 /// After the start, requests wait this long for the nodes to answer their probes.
 const FIRST_ANSWERS: Duration = Duration::from_secs(2);
 const RESUME_PAUSE: Duration = Duration::from_millis(20);
-/// A receive whose lease has ended waits this long for a reply that is on its way.
+/// How long a receive whose lease has ended still waits for a reply that may be on its way.
 const LAST_REPLY: Duration = Duration::from_millis(500);
 
 /// The configuration of a [`RegionalRouter`].
 #[derive(Debug)]
 pub struct RouterConfig {
-    /// Where it listens. Port 0 chooses a free one.
+    /// The address on which the router listens. Port 0 chooses a free port.
     pub address: SocketAddr,
-    /// The addresses for clients of some nodes. It learns of the others from them.
+    /// The API addresses of some nodes. The router learns the other members from these.
     pub nodes: Vec<Address>,
-    /// The keys of the cluster, if that has any. Each node gets the first one that it accepts.
+    /// The cluster keys, if the cluster has any. For each node, the router signs with the first key that the node accepts.
     pub keys: Vec<ClusterKey>,
-    /// Names for its certificate, besides its address.
+    /// Host names for the router's certificate, besides its IP address.
     pub host_names: Vec<String>,
-    /// Whether it serves TLS too, with a certificate of the cluster's own authority. This needs the key.
+    /// Whether the router also serves TLS, with a certificate from the cluster's own authority. This needs a cluster key.
     pub tls: bool,
-    /// The limit of the process.
+    /// The process's limit of open files, from which the limit of client connections is derived.
     pub open_files: usize,
-    /// Gets all requests of SQS and SNS. They wait while it is full.
+    /// Receives a copy of each SQS and SNS request. When this channel is full, the router stops forwarding.
     pub traffic: Option<mpsc::Sender<Traffic>>,
-    /// The other emulator of a cluster for tests, and the host names of its nodes. Requests for it skip the nodes, and
-    /// so their faults and limits.
+    /// The other AWS emulator of a cluster for tests, and the host names that the origin check trusts. Requests for that
+    /// emulator bypass the nodes, and with them their faults and limits.
     pub other_services: Option<(OtherServices, Vec<String>)>,
 }
 
@@ -91,12 +95,12 @@ pub struct RegionalRouter {
 }
 
 impl RegionalRouter {
-    /// Starts to listen. Unless a node answers soon, requests get 503 until one does.
+    /// Starts the router. Requests wait briefly for the first node to answer a probe, and then get 503 until one does.
     pub fn start(
         world: AnyWorld,
         config: RouterConfig,
     ) -> BoxFuture<'static, Result<RegionalRouter, StartError>> {
-        // Boxed, so that it is compiled in this crate.
+        // Boxed, so that the large future is compiled in this crate, and not in each caller.
         Box::pin(RegionalRouter::assemble(world, config))
     }
 
@@ -160,7 +164,7 @@ impl RegionalRouter {
         })
     }
 
-    /// Where it listens.
+    /// The address on which the router listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -177,7 +181,7 @@ struct Forwarder {
     started: Instant,
     port: u16,
     keys: Arc<[RouterKey]>,
-    /// Numbers the receives.
+    /// The source of request ids for resumable receives.
     receives: Arc<Session>,
     choice: watch::Receiver<Choice>,
     request_bodies: RequestBodies,
@@ -188,9 +192,10 @@ struct Forwarder {
 
 /// The body of a node's response.
 enum Content {
-    /// Read first, so that the client gets 503 and not half a response if the node fails.
+    /// A body that was read completely before it is passed on. If the node fails, the client gets 503 and not half a
+    /// response.
     Whole(Bytes),
-    /// Its length is unknown, as with the events of the console.
+    /// A body of unknown length, such as the event stream of the console.
     Stream(Body),
 }
 
@@ -235,7 +240,7 @@ impl Forwarder {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
             None => None,
         };
-        // An isolated node still serves its own paths, and lessons depend on that.
+        // An isolated node can still serve its own paths, such as its status, and the lessons depend on that.
         let needed = if is_own { Reach::Node } else { Reach::Majority };
         let response = match self.forward(caller, &request, needed).await {
             Ok(response) => response,
@@ -259,7 +264,8 @@ impl Forwarder {
         })
     }
 
-    /// Sends the request to the first node that accepts a connection. An error is a sentence for the client.
+    /// Sends the request to the first node that accepts a connection, and resumes a receive elsewhere if that node fails.
+    /// The error is a message for the client.
     async fn forward(
         &self,
         address: SocketAddr,
@@ -267,7 +273,8 @@ impl Forwarder {
         needed: Reach,
     ) -> Result<Response<Content>, String> {
         let (mut node, mut connection) = self.connect(needed).await?;
-        // A leader of release 0.3 could repeat an empty reply for as long as the receive keeps its id.
+        // Receives are resumable only if all nodes support leases. A leader of release 0.3 could repeat an empty reply for
+        // as long as the receive keeps its id.
         let is_resumable = needed == Reach::Majority
             && is_receive(request)
             && !is_injected(Bug::LateRequestExecuted)
@@ -325,7 +332,8 @@ impl Forwarder {
         }
     }
 
-    /// After an error, the request is given up at this node: its connection is reset, and its lease runs out.
+    /// Sends the request to one node. After an error, the request is given up there: its connection is reset, and its lease
+    /// is no longer renewed.
     async fn attempt(
         &self,
         node: &Arc<Upstream>,
@@ -335,7 +343,7 @@ impl Forwarder {
         needed: Reach,
     ) -> Result<Response<Content>, String> {
         let mut request = request.clone().map(Full::new);
-        // The body is already here.
+        // The router has the whole body already, so the node need not send `100 Continue`.
         request.headers_mut().remove(EXPECT);
         caller.add_to(&mut request, self.keys.get(node.key()));
         let lease = caller.grant.map(|it| it.lease);
@@ -356,7 +364,8 @@ impl Forwarder {
         result
     }
 
-    /// Full nodes come last. There, a request waits for its turn.
+    /// Returns a connection to the best node that accepts one. If the best node is near its connection limit, nodes with
+    /// room come first, since a request would have to wait there.
     async fn connect(&self, needed: Reach) -> Result<Connected, String> {
         if self.choice.borrow().nodes.is_empty() {
             let mut choice = self.choice.clone();
@@ -387,7 +396,7 @@ impl Forwarder {
     }
 }
 
-/// Whether a node has no result and closes the connection, as it does when it shuts down.
+/// Whether a response is a 503 that also closes the connection, as a node sends when it shuts down.
 fn is_last_failure<B>(response: &Response<B>) -> bool {
     response.status() == StatusCode::SERVICE_UNAVAILABLE
         && response
@@ -430,7 +439,8 @@ fn is_send(request: &Request<Bytes>) -> bool {
 
 type Connected = (Arc<Upstream>, Connection);
 
-/// If this or a streamed response is dropped, the connection is reset, and the node sees that its client has hung up.
+/// Sends a request on a connection, and reads the response. If this future or a streamed response is dropped, the
+/// connection is reset, so the node sees that its client has hung up.
 async fn exchange(
     node: &Arc<Upstream>,
     mut connection: Connection,
@@ -440,14 +450,15 @@ async fn exchange(
 ) -> Result<Response<Content>, String> {
     let (head, body) = connection.send(request).await?.into_parts();
     let content = if let Some(length) = body.size_hint().exact() {
-        // Meanwhile the response stays at the node, which makes no further large ones if it has too many.
+        // While the router waits for memory, the response stays at the node, which slows down its own large responses.
         let _reserved = match length {
             ..=SMALL_BYTES => None,
             _ => Some(Box::pin(memory.reserve(length)).await),
         };
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         let whole = connection.read(body, length).await?;
-        // After such a response, hyper would send all later requests as HTTP/1.0.
+        // After an HTTP/1.0 response, hyper would send all later requests on this connection as HTTP/1.0, so it is not
+        // reused.
         if head.version != Version::HTTP_10 {
             node.keep(connection);
         }

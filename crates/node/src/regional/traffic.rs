@@ -1,4 +1,4 @@
-//! The requests of SQS and SNS that pass a router, for whoever tests an application behind it.
+//! Reports the SQS and SNS requests that pass a regional router to an observer, such as a tool that tests an application.
 
 use std::time::Duration;
 
@@ -8,39 +8,39 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-/// What a router reports of a request.
+/// An event in the life of a request at the router.
 #[derive(Debug)]
 pub enum Traffic {
-    /// It has arrived.
+    /// A request has arrived.
     Began {
-        /// Its header of this name.
+        /// The request's `User-Agent` header.
         user_agent: Option<HeaderValue>,
     },
-    /// It is over.
+    /// A request has been answered, or its client has hung up.
     Ended(Box<Exchange>),
 }
 
 /// A request with its response.
 #[derive(Debug)]
 pub struct Exchange {
-    /// As the client has sent it.
+    /// The request as the client has sent it.
     pub request: Request<Bytes>,
-    /// When it had arrived completely.
+    /// When the request had arrived completely.
     pub began: Instant,
-    /// From then until the response, or until the client hung up.
+    /// The time from `began` until the response, or until the client hung up.
     pub took: Duration,
     /// The status and the body; `None` if the client hung up before.
     pub response: Option<(StatusCode, Bytes)>,
 }
 
-/// A request that waits for its response. If it is dropped, the client has hung up.
+/// A request that waits for its response. Dropping this guard reports that the client has hung up.
 pub(super) struct Pending {
     exchange: Option<Box<Exchange>>,
     traffic: mpsc::Sender<Traffic>,
 }
 
 impl Pending {
-    /// Nothing is reported once the receiver is gone.
+    /// Reports that a request has arrived. Waits while the channel is full, and does nothing if its receiver is gone.
     pub(super) async fn begin(
         traffic: &mpsc::Sender<Traffic>,
         request: &Request<Bytes>,

@@ -1,4 +1,5 @@
-//! A node as a router uses it: its connections, its lease, and whether to stop waiting for it.
+//! A regional router's state for one node: its idle connections, the current lease (see `leases.rs`), and whether the
+//! router has left the node (see `ranking.rs`).
 
 use std::time::Duration;
 
@@ -14,32 +15,35 @@ use super::ranking::Reach;
 use crate::http::client::Connection;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Shorter than any time after which a node closes an idle connection. A request that crosses the close would fail.
+/// How long an idle connection is kept. A node closes its idle connections later than this, because a request that crossed
+/// that close would fail.
 const MAX_IDLE: Duration = Duration::from_secs(5);
 const SPARE_CONNECTIONS: usize = 8;
 
-/// The most recently used one is last. There are at most as many as clients have had requests open at once.
+/// Idle connections with the time of their last use, the most recent last. There are at most as many as clients have had
+/// requests open at once.
 type Idle = Vec<(Instant, Connection)>;
 
 pub(super) struct Upstream {
     pub(super) address: Address,
     network: AnyNetwork,
     idle: Mutex<Idle>,
-    /// Its reach, while the router has left it.
+    /// The node's reach while the router has left it; `None` while the node is in use.
     left: watch::Sender<Option<Reach>>,
     /// The number of the current lease.
     lease: watch::Sender<u64>,
     probed: Mutex<Probed>,
 }
 
-/// What the last probe has found out about the way to a node.
+/// The results of the last probe that the router needs for its requests to a node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Probed {
-    /// The position of the router's key that it has accepted.
+    /// The index of the router's key that the node has accepted.
     pub(super) key: usize,
     pub(super) clock: Option<RemoteClock>,
     pub(super) round_trip: Duration,
-    /// Without those that the router has opened since. Release 0.3 does not tell.
+    /// How many more connections the node would accept, less those that the router has opened since the probe. Release 0.3
+    /// does not report this.
     pub(super) free_connections: Option<usize>,
 }
 
@@ -63,7 +67,8 @@ impl Upstream {
         self.probed.lock().key
     }
 
-    /// The grant for a request that is sent now, if the node knows leases.
+    /// The grant that renews the current lease, for a request that is sent now. `None` if the node has not reported its
+    /// clock.
     pub(super) fn grant(&self) -> Option<RouterGrant> {
         let probed = *self.probed.lock();
         Some(RouterGrant {
@@ -73,7 +78,7 @@ impl Upstream {
         })
     }
 
-    /// Stops renewing a lease, because a request under it is given up.
+    /// Switches to the next lease if `number` is the current one, because a request under it has been given up.
     pub(super) fn end_lease(&self, number: u64) {
         self.lease.send_if_modified(|current| {
             let is_current = *current == number;
@@ -83,11 +88,11 @@ impl Upstream {
     }
 
     pub(super) async fn until_lease_ends(&self, number: u64) {
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.lease.subscribe().wait_for(|it| *it != number).await;
     }
 
-    /// Whether a request would get a connection at once, and leave some for operators.
+    /// Whether a request would get a connection at once, while leaving [`SPARE_CONNECTIONS`] for operators.
     pub(super) fn has_room(&self) -> bool {
         !self.idle.lock().is_empty()
             || self
@@ -120,22 +125,24 @@ impl Upstream {
         Connection::open(stream.map_err(|error| error.to_string())?).await
     }
 
-    /// Keeps a connection whose response has ended.
+    /// Returns a connection to the idle pool, after its response has been read completely.
     pub(super) fn keep(&self, connection: Connection) {
         self.idle.lock().push((Instant::now(), connection));
     }
 
-    /// Closes the idle connections that will not be used.
+    /// Closes the connections that have been idle too long, or all idle ones if the node gets no requests.
     pub(super) fn close_idle(&self, gets_requests: bool) {
         let is_kept = |since: &Instant| gets_requests && since.elapsed() < MAX_IDLE;
         self.idle.lock().retain(|(since, _)| is_kept(since));
     }
 
-    /// Returns whether this is news. Only then are waiting requests woken.
+    /// Records whether the router has left the node. Returns whether that has changed; only then are waiting requests
+    /// woken.
     pub(super) fn set_left(&self, reach: Option<Reach>) -> bool {
         let is_news = (self.left).send_if_modified(|left| std::mem::replace(left, reach) != reach);
         if is_news && reach == Some(Reach::Nowhere) {
-            // The node may have missed that a receiver has hung up: nobody repeats a reset.
+            // End the lease. An unreachable node may have missed the TCP reset of a receiver that hung up, and a reset is
+            // never retransmitted.
             self.lease.send_modify(|it| *it = it.wrapping_add(1));
         }
         is_news
@@ -144,7 +151,7 @@ impl Upstream {
     /// Resolves when the node is left, and has less than the reach that a request needs.
     pub(super) async fn until_left(&self, needed: Reach) {
         let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.left.subscribe().wait_for(is_lacking).await;
     }
 }

@@ -23,13 +23,13 @@ use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject
 
 /// Name of the authority among the shared secrets.
 const SECRET: &str = "the authority for certificates of nodes";
-/// Why there is no authority.
+/// The error message while the cluster has no certificate authority.
 const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority, and ten \
                        minutes after all nodes run a release that supports it";
-/// Pauses between attempts: the first, and the longest.
+/// The first and the longest pause between attempts. The pause doubles each time.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
-/// The names and addresses by which clients reach a node, and `more`.
+/// The names for a certificate: the host names and addresses by which clients reach this node, and those in `more`.
 fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
     let mut names = vec![
         "localhost".to_owned(),

@@ -13,7 +13,7 @@ use zonemq_world::World;
 
 use super::context::SecretsContext;
 
-/// Pauses between checks whether every cluster key of this node can decrypt the secrets: the first, and the longest.
+/// The first and the longest pause between the rounds of [`wrap_for_all_keys`]. The pause doubles each time.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 /// The cluster's secret of this name. If there is none, `make` creates it, and the first one in the log is used by
@@ -57,7 +57,8 @@ pub(crate) async fn ensure_key(node: &SecretsContext) {
     }
 }
 
-/// Wraps the key that encrypts secrets for each cluster key of this node, and reports if none of them fits.
+/// A background task that stores a copy of the key for secrets under each cluster key of this node (see
+/// `encryption/keyring.rs`). Logs an error if none of this node's keys decrypts the data.
 pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
     let [mut pause, longest] = PAUSES;
     let mut reported = None;

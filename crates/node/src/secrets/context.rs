@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that shared secrets and certificates use.
 
 use std::sync::Arc;
 

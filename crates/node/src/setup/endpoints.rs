@@ -1,4 +1,5 @@
-//! `/admin/setup`: the command that started the node applies the queue file, and reports the progress of the setup.
+//! `/admin/setup`: lets the program that started the node have the queue file applied, and report the progress of init
+//! scripts.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::api::queue_file;
 use crate::config::setup::{SetupProgress, SetupStage};
 use crate::http::refusal::Refusal;
 
-/// The path.
+/// The path at which a `POST` applies the queue file, and a `PUT` reports the progress of the setup.
 pub const SETUP_PATH: &str = "/admin/setup";
 
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
@@ -23,7 +24,8 @@ pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
         .with_state(node.clone())
 }
 
-/// `POST`. The response has a line for each thing that is stored, but not in the file. A refusal is one sentence.
+/// `POST /admin/setup`: applies the queue file. The response lists the stored queues, topics and settings that are not in
+/// the file, in lines of text.
 async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refusal> {
     let file = node.config.setup.file.as_ref();
     let Some(file) = file.filter(|_| node.readiness.is_file_pending()) else {
@@ -34,7 +36,7 @@ async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refus
     Ok(leftovers::of(&node, file).await?.join("\n"))
 }
 
-/// `PUT`.
+/// `PUT /admin/setup`: stores the progress of the setup, unless that is already done.
 async fn report(
     State(node): State<Arc<ApiContext>>,
     Json(progress): Json<SetupProgress>,

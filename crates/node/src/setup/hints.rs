@@ -1,5 +1,5 @@
-//! Writes the [mistakes](crate::mistakes) of clients to the log, each with the name that may have been meant. No request
-//! waits for that search.
+//! Writes the [mistakes](crate::mistakes) of clients to the log, each with a similar name that may have been meant. The
+//! search for that name runs in this background task, so no request waits for it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,15 +11,17 @@ use crate::cluster_query::names::{did_you_mean, nearest};
 use crate::mistakes::{HINT_TARGET, Mistake, Mistakes, Named};
 use crate::routing::router::Router;
 
-/// A client that creates a queue so soon after asking for it has not misspelt it.
+/// If a client creates a queue within this time after failing to find it, the name was not misspelt.
 const TIME_TO_CREATE: Duration = Duration::from_millis(500);
 
-/// The line about a failed `GetQueueUrl`. It is written when this is dropped, and so also if the node stops first.
+/// The hint about a failed `GetQueueUrl`, held back for [`TIME_TO_CREATE`]. It is logged when this value is dropped, which
+/// also happens if the node stops first.
 struct HeldLine<'a> {
     until: Instant,
     queue: Named,
     line: String,
-    /// The same name exists in another region or account. Creating the queue does not mend that mistake, but hides it.
+    /// Whether the same name exists in another region or account. Then the hint is logged even if the client creates the
+    /// queue, since that only hides the mistake.
     exists_elsewhere: bool,
     mistakes: &'a Mistakes,
 }
@@ -33,7 +35,7 @@ impl Drop for HeldLine<'_> {
     }
 }
 
-/// Runs until it is dropped.
+/// Logs mistakes as they are noted, until it is dropped.
 pub(crate) async fn run(router: Router) {
     let mistakes = router.groups.of_cluster().mistakes.clone();
     let mut held = VecDeque::<HeldLine<'_>>::new();
@@ -52,7 +54,7 @@ pub(crate) async fn run(router: Router) {
             Mistake::Dropped(_, queue, _) => Some(Named::queue(queue)),
             _ => None,
         };
-        // The client may have created the queue before the search reaches its group.
+        // Never suggest the looked-up queue itself, which the client may have created before the search reaches its group.
         let except = wanted
             .as_ref()
             .filter(|_| matches!(mistake, Mistake::Lookup(_)));

@@ -1,5 +1,5 @@
-//! Finds what is stored although the node's file does not have it. It stays, because a client may have set it. But it
-//! may as well have left the file, so the start names it.
+//! Finds the queues, topics and settings that are stored but are not in the queue file. They are kept, because a client may
+//! have created them. But they may also have been removed from the file, so they are listed when the server starts.
 
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{QueueKey, TopicKey};
@@ -12,10 +12,11 @@ use crate::api::queue_file::{ask_topics, subscribers};
 use crate::config::setup::{Attributes, Definitions, QueueDefinition, TopicDefinition};
 use crate::routing::router::Unavailable;
 
-/// Further names in a list are only counted.
+/// The maximum number of names in one line. Further ones are only counted.
 const NAMES_SHOWN: usize = 20;
 
-/// One line for each queue, topic and subscription with such settings, and for the queues and topics themselves.
+/// Returns a line for each queue, topic and subscription with settings that are not in the file, and one each for the
+/// queues and the topics that are not in it at all.
 pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<String>, Unavailable> {
     let mut lines = Vec::new();
     for (name, queue) in &file.queues {
@@ -43,7 +44,7 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
         after: None,
         limit: u16::MAX,
     };
-    // A file of ElasticMQ cannot have had topics.
+    // A file of ElasticMQ cannot define topics, so none can have been removed from it.
     if !file.is_of_elasticmq
         && node.router.supports_topics().await
         && let Some(TopicOutcome::Topics { mut names, .. }) = ask_topics(node, topics).await?
@@ -76,7 +77,7 @@ async fn of_queue(
         let has = |name: &str| wanted.attributes.contains_key(name);
         let is_wanted = |name: &&str| match *name {
             "RedrivePolicy" if wanted.dead_letters.is_some() => true,
-            // A key of KMS turns it off.
+            // Setting a KMS key turns this attribute off implicitly.
             "SqsManagedSseEnabled" if has("KmsMasterKeyId") => true,
             name => has(name),
         };
@@ -109,7 +110,7 @@ async fn of_topic(
         let names = attributes.into_keys();
         left.extend(names.filter(|name| !wanted.attributes.contains_key(name)));
     }
-    // A file cannot have had e-mail addresses.
+    // A file cannot define e-mail subscriptions, so these are ignored.
     let stored = subscribers(node, &topic).await?;
     for stored in stored.into_iter().filter(|it| !it.is_email()) {
         let queue = &stored.subscription.queue;

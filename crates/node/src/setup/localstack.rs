@@ -27,7 +27,7 @@ use crate::http::refusal::Refusal;
 use crate::status::context::StatusContext;
 use crate::status::health::health;
 
-/// Far more than the parameters of a receive need.
+/// The maximum size of a request body at `/_aws/sqs/messages`. Its parameters need far less.
 const MAX_BODY_BYTES: usize = 64 << 10;
 
 type Contexts = State<(Arc<StatusContext>, Arc<ApiContext>)>;
@@ -61,7 +61,7 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
         .with_state(api.clone())
 }
 
-/// The path that tells the same as a health check of `MiniStack` or floci.
+/// Maps the path of a health check of the emulators `MiniStack` or floci to the equivalent path of LocalStack.
 pub(crate) fn equivalent_of(path: &str) -> Option<&'static str> {
     match path {
         "/_ministack/health" | "/_floci/health" => Some("/_localstack/health"),
@@ -103,7 +103,7 @@ async fn services(State((status, api)): Contexts) -> Response {
     document(is_healthy, format!("{{{members}{rest}}}"))
 }
 
-/// Null if there is no other emulator, or if it lacks this path.
+/// The other emulator's JSON at this path. `Null` if there is no other emulator, or if it lacks the path.
 async fn of_other_emulator(node: &ApiContext, path: &str) -> Result<Value, String> {
     match Forwarding::of_all_services(node) {
         Some(emulator) => Ok(emulator.ask(Method::GET, path).await?.unwrap_or_default()),
@@ -111,7 +111,7 @@ async fn of_other_emulator(node: &ApiContext, path: &str) -> Result<Value, Strin
     }
 }
 
-/// `GET /_localstack/init`.
+/// `GET /_localstack/init`: which stages of the start are completed, and the state of each init script.
 async fn all_stages(node: Contexts) -> Response {
     init(node, |ready| {
         format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)
@@ -119,7 +119,7 @@ async fn all_stages(node: Contexts) -> Response {
     .await
 }
 
-/// `GET /_localstack/init/ready`.
+/// `GET /_localstack/init/ready`: whether the server is ready, and the state of each init script.
 async fn ready_stage(node: Contexts) -> Response {
     init(node, |ready| ready.to_string()).await
 }
@@ -142,7 +142,7 @@ async fn init(State((node, api)): Contexts, completed: fn(bool) -> String) -> Re
     )
 }
 
-/// The status tells loops that only use `curl --fail` the same as the text.
+/// A JSON response with status 503 until the server is ready, for loops that only use `curl --fail`.
 fn document(is_ready: bool, json: String) -> Response {
     let status = if is_ready {
         StatusCode::OK
@@ -152,7 +152,7 @@ fn document(is_ready: bool, json: String) -> Response {
     (status, [(CONTENT_TYPE, "application/json")], json).into_response()
 }
 
-/// `/_aws/sqs/messages`.
+/// `/_aws/sqs/messages`: lists the messages of a queue in the form of a `ReceiveMessage` response, without receiving them.
 async fn messages(
     node: Arc<ApiContext>,
     in_path: Option<QueueKey>,
@@ -178,7 +178,7 @@ async fn messages(
     response.map(Body::from)
 }
 
-/// The messages of the queue that a receive would mean.
+/// Reads the messages of the requested queue, which is looked up as for a real receive. `None` if it does not exist.
 async fn find(node: &ApiContext, peek: &Peek) -> Result<Option<Preview>, String> {
     let query = PreviewQuery {
         in_flight: peek.shows_in_flight,

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The state that the detection of slow zones shares between its tasks, and the parts of the node that it uses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,24 +19,24 @@ pub(crate) struct SlowZonesContext {
     pub(super) router: Router,
     pub(super) measurements: Mutex<Measurements>,
     pub(super) answers: Answers,
-    /// When this node has last handed over each group because it was slow.
+    /// This node's last transfer of leadership because of slowness, and its time, for each group.
     pub(super) hand_overs: Mutex<BTreeMap<GroupId, (Instant, HandOver)>>,
 }
 
-/// What is measured besides the round trips, which the connections keep.
+/// This node's own latencies. The round trips to peers are not here, but kept by their connections.
 #[derive(Debug)]
 pub(super) struct Measurements {
-    /// Until when a leader is interested in them.
+    /// Until when to measure frequently, because a leader has asked for the results.
     pub(super) wanted_until: Instant,
     pub(super) sync: RecentTimes,
     pub(super) scheduling_delay: RecentTimes,
 }
 
-/// What the other nodes have answered.
+/// The latest measurements of the other nodes, and when each was last asked.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
     pub(super) asked: Mutex<BTreeMap<u64, Instant>>,
-    /// With the time of the question. `None` from a release that measures nothing.
+    /// Each node's last answer, with the time of the question. `None` from a release that measures nothing.
     pub(super) latest: Mutex<BTreeMap<u64, (Instant, Option<NodeTimes>)>>,
 }
 
@@ -56,13 +56,13 @@ impl SlowZonesContext {
         }
     }
 
-    /// Whether this node moves leadership for the sake of speed.
+    /// Whether this node may transfer leadership away from a slow zone: the option is on, and no injected fault forbids it.
     pub(super) fn is_on(&self) -> bool {
         let faults = self.config.faults.as_ref();
         self.config.leaves_slow_zones && !faults.is_some_and(ActiveFaults::keep_leaders)
     }
 
-    /// The last hand-over of each group by this node.
+    /// This node's last transfer of leadership because of slowness, for each group.
     pub(crate) fn hand_overs(&self) -> Vec<HandOver> {
         let with_age = |(at, hand_over): &(Instant, HandOver)| HandOver {
             seconds_ago: at.elapsed().as_secs(),

@@ -1,7 +1,13 @@
-//! Whether another voter would commit much sooner than the leader. Pure.
+//! Decides whether another voter would commit much sooner than the leader, and should take over. This is pure logic.
 //!
-//! All commit times are estimated in the same way, from round trips and syncs. The real commit time of the leader is of no
-//! use here: it includes the load, which would follow the leadership.
+//! A leader in a zone that is slow but alive delays every commit, and Raft never replaces it. So the *commit time* of each
+//! voter is estimated: the time after which a majority would have synced its entry, from measured round trips and syncs.
+//! The leader's real commit time is of no use, because it includes the load, which would follow the leadership.
+//!
+//! Measurements are ranges over the recent periods. To avoid flapping, the leader's best period is compared with a
+//! candidate's worst. The leader hands over if its time is at least twice the candidate's, plus 5 ms, plus four times the
+//! delay of its own timers. For example, if a candidate needs at most 8 ms and timers are 1 ms late, the leader must need
+//! at least 25 ms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,32 +18,33 @@ use zonemq_raft::{GroupMembers, TimeRange, time_to_majority};
 
 /// A leader hands over if its commits take this many times as long as those of another voter, and [`MARGIN`] more.
 const FACTOR: u32 = 2;
-/// Smaller differences are not worth the pause of a hand-over.
+/// A difference below this is not worth the pause that a transfer of leadership causes.
 const MARGIN: Duration = Duration::from_millis(5);
-/// A node whose tasks wait for its processor also reads pongs late. The margin grows by this many times that delay.
+/// A node whose tasks wait for a processor also reads the answers to its pings late. So the margin grows by this many times
+/// the delay of its timers.
 const SCHEDULING_DELAY_FACTOR: u32 = 4;
 /// Round trips below this are never a reason to move leadership, so nothing more needs to be measured.
 pub(super) const NEAR: Duration = MARGIN.saturating_mul(FACTOR);
-/// For so long after a hand-over that has not helped, the new leader stays.
+/// How long a new leader stays after a transfer that has not helped (see `has_slowness_followed`).
 const FUTILE_PAUSE_SECONDS: u64 = 600;
-/// With fewer writes, the load cannot be why a leader's links are slow.
+/// Below this write rate, the load cannot be the reason why a leader's links are slow.
 const LOAD_BYTES_PER_SECOND: u64 = 100_000;
 
-/// What a node has measured. It is sent as JSON.
+/// The latencies that a node has measured, and its ability to lead. Nodes send this to each other as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct NodeTimes {
-    /// To each peer that has answered.
+    /// The round-trip time to each peer that has answered, by node id.
     pub(super) round_trips: BTreeMap<u64, TimeRange>,
-    /// Of its log.
+    /// How long a sync of the node's log takes.
     pub(super) sync: Option<TimeRange>,
-    /// How late its timers fire.
+    /// How late the node's timers fire.
     pub(super) scheduling_delay: Option<TimeRange>,
-    /// The groups that it could lead now.
+    /// The groups that the node could lead now.
     pub(super) can_lead: BTreeSet<u32>,
-    /// The number of groups that it leads.
+    /// The number of groups that the node leads.
     pub(super) leads: usize,
-    /// Its last hand-over of each group.
+    /// The node's last transfer of leadership because of slowness, for each group.
     pub(super) hand_overs: Vec<HandOver>,
 }
 
@@ -54,9 +61,9 @@ pub(super) struct Voters<'v> {
 pub(super) struct Leader {
     pub(super) id: u64,
     pub(super) term: u64,
-    /// The shortest mean round trip to a majority that it has had in this term.
+    /// The shortest mean round trip to a majority that the leader has had in this term.
     pub(super) shortest_round_trip: Option<Duration>,
-    /// What its node has written to the log in this term.
+    /// The mean rate at which the leader's node has written to its log in this term.
     pub(super) log_bytes_per_second: u64,
 }
 
@@ -66,13 +73,14 @@ pub(super) struct Successor {
     pub(super) id: u64,
     /// The commit time of the leader at its best.
     pub(super) before: Duration,
-    /// That of the successor at its worst.
+    /// The commit time of the successor at its worst.
     pub(super) after: Duration,
 }
 
 impl Voters<'_> {
-    /// Compares the best period of the leader with the worst period of each voter that `keeps_up` with the log. So a
-    /// difference counts only if it has lasted for the whole window, and jitter or loss on all links does not count.
+    /// Chooses a voter that should take over, if any. The best period of the leader is compared with the worst period of
+    /// each voter that `keeps_up` with the log. So a difference counts only if it has lasted for the whole window, and
+    /// jitter or loss on all links does not count. Among several, the voter that leads the fewest groups wins.
     pub(super) fn successor(
         self,
         leader: Leader,
@@ -89,7 +97,7 @@ impl Voters<'_> {
                 && self.members.is_voter(id)
                 && times.can_lead.contains(&self.group)
                 && keeps_up(id);
-            // It must store its vote before it leads, so its own disk counts even if a majority can do without it.
+            // A successor must sync its vote before it leads, so its own disk counts even if a majority can do without it.
             let after = self
                 .worst_commit_time(id)
                 .filter(|_| is_able)?
@@ -101,9 +109,9 @@ impl Voters<'_> {
         Some(Successor { id, before, after })
     }
 
-    /// Whether `leader` may give way to the node that the placement wants: that one is about as fast, both in its best
-    /// and in its worst period. It would have to become slower in all periods to hand over again, so a bad moment of the
-    /// leader does not send the group back and forth.
+    /// Whether `leader` may give way to the node that the placement wants. That node's commit time must be within 1.5 times
+    /// the leader's, plus half the margin, in both their best and their worst periods. It would have to become slower in
+    /// all periods to hand over again, so a bad moment of the leader does not send the group back and forth (hysteresis).
     pub(super) fn is_fast_enough(self, wanted: u64, leader: u64) -> bool {
         let Some(delay) = self.times.get(&wanted).and_then(|it| it.scheduling_delay) else {
             return false;
@@ -117,8 +125,8 @@ impl Voters<'_> {
             && is_close(Self::worst_commit_time, delay.worst)
     }
 
-    /// Whether this leader has taken over from a slow one, is under load, and has not been faster at any time. Then
-    /// leading may be what makes a node slow, as when the load fills its network interface, and the next one would fare no
+    /// Whether this leader has recently taken over from a slow one, is under load, and has never been clearly faster. Then
+    /// leading itself may make a node slow, as when the load fills its network interface, and a successor would fare no
     /// better.
     fn has_slowness_followed(self, leader: Leader) -> bool {
         let mut all = self.times.values().flat_map(|times| &times.hand_overs);
@@ -133,19 +141,21 @@ impl Voters<'_> {
         })
     }
 
-    /// A sync that was not reported counts as none.
+    /// The commit time that a node would have as the leader, in its best period. An unreported sync time counts as zero.
     fn best_commit_time(self, leader: u64) -> Option<Duration> {
         let sync_of = |node| Some(self.sync_of(node).map_or(Duration::ZERO, |it| it.best));
         self.commit_time(leader, |it| Some(it.best), sync_of)
     }
 
-    /// Links and disks that were not measured all the time count as failed.
+    /// The commit time that a node would have as the leader, in its worst period. Links and disks that were not measured
+    /// during the whole window count as failed.
     fn worst_commit_time(self, leader: u64) -> Option<Duration> {
         let worst = |it: TimeRange| it.is_complete.then_some(it.worst);
         self.commit_time(leader, worst, |node| worst(self.sync_of(node)?))
     }
 
-    /// An entry is committed when a majority has synced it. The leader need not be a part of that majority.
+    /// The time until a majority has synced an entry of `leader`: each voter takes its round trip plus its sync. The leader
+    /// need not be a part of that majority.
     fn commit_time(
         self,
         leader: u64,

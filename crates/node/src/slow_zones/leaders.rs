@@ -1,4 +1,5 @@
-//! Hands over the groups that this node leads too slowly, and tells the placement whether a group may return.
+//! Applies the decisions of `decision.rs`: once a second, transfers the groups that this node leads too slowly. Also tells
+//! the placement whether a queue group may return to its wanted leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,15 +24,15 @@ const PAUSE: Duration = Duration::from_secs(1);
 struct Term {
     leader: Leader,
     began: Instant,
-    /// The bytes that the node had written to its log by then.
+    /// The bytes that the node had written to its log when the term began.
     written_before: u64,
-    /// No hand-over begins earlier, so that each rests on a whole window of this leader's own measurements.
+    /// No transfer begins before this time, so that each decision rests on a whole window of this leader's measurements.
     stays_until: Instant,
-    /// The length of the log at the previous decision. A successor has at least that much.
+    /// The last log index at the previous decision. A successor must have synced at least this much.
     last_log_index: u64,
 }
 
-/// Runs until the node stops.
+/// Decides once a second about each group that this node leads, until the node stops.
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let mut terms: BTreeMap<GroupId, Term> = BTreeMap::new();
     loop {
@@ -76,7 +77,8 @@ impl Term {
         }
     }
 
-    /// `chosen` are the successors for other groups, which are about to lead these.
+    /// Returns the voter that should take over this group, if any. `chosen` has the successors for other groups in this
+    /// round, which count as leading those already.
     fn successor(
         &mut self,
         node: &Arc<SlowZonesContext>,
@@ -143,12 +145,12 @@ impl SlowZonesContext {
         );
         let recorder = self.config.recorder.of_group(planned.group);
         recorder.record(EventKind::HandsOver(words.into()));
-        // Before the transfer, since a slow node learns late of its result.
+        // Record the transfer before it is made, since a slow node learns late of its result.
         self.hand_overs
             .lock()
             .insert(group.id(), (Instant::now(), planned));
         group.hand_over_to(|id| id == successor.id).await;
-        // If the successor was told too late, the other voters have held an election.
+        // Record the real successor. If the chosen one was told too late, the other voters have held an election.
         let now = *group.leadership().borrow();
         if let Some(to) = now.leader.filter(|it| *it != planned.from) {
             let done = HandOver {

@@ -1,5 +1,6 @@
-//! Measures the round trips, the syncs and the scheduling delay of this node. In a cluster whose zones are near each other,
-//! only leaders send a few pings. All else is measured while a slow leader asks for it.
+//! Measures the round trips, the sync times and the scheduling delay of this node. In a cluster whose zones are near each
+//! other, only leaders send a few pings. Other nodes ping, and all measure more often, only while a leader asks for their
+//! times.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,11 +17,11 @@ use crate::space::decision::FreeSpace;
 
 /// The pause between two measurements while nobody asks for them.
 const PAUSE: Duration = Duration::from_millis(500);
-/// The pause while somebody does. It is shorter than TCP's retransmission timeout, so each lost packet shows.
+/// The pause while a leader asks for the measurements. It is below TCP's retransmission timeout, so each lost packet shows.
 const SHORT_PAUSE: Duration = Duration::from_millis(150);
-/// The pause between two large pings, which show a narrow link.
+/// The pause between two large pings, which reveal a link with little bandwidth.
 const LARGE_PAUSE: Duration = Duration::from_secs(3);
-/// How long a question keeps the measurements going. The next one may be delayed by a lossy link.
+/// How long a leader's question keeps the frequent measurements going. Its next one may be delayed by a lossy link.
 const WANTED_FOR: Duration = Duration::from_secs(8);
 
 /// The mean time of the syncs since the last look at the log's statistics.
@@ -32,7 +33,7 @@ struct Syncs {
 }
 
 impl Syncs {
-    /// An idle log keeps its last mean.
+    /// The mean duration of the syncs since the previous call. If there were none, the previous mean is returned.
     fn mean(&mut self, stats: &Stats) -> Duration {
         let times = stats.sync_times();
         let count = times.buckets.iter().map(|(_, count)| count).sum::<u64>();
@@ -44,7 +45,7 @@ impl Syncs {
     }
 }
 
-/// Runs until the node stops.
+/// Samples the latencies and sends pings, until the node stops.
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let (router, mut syncs) = (&node.router, Syncs::default());
     let (mut due, mut large_due) = (Instant::now(), Instant::now());
@@ -78,7 +79,8 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
 }
 
 impl SlowZonesContext {
-    /// The times of this node, for a leader. They are complete once it has asked for the length of a window.
+    /// Returns this node's measurements for a leader, and measures frequently for the next [`WANTED_FOR`]. The results are
+    /// complete once a leader has kept asking for a whole window.
     pub(crate) fn own_times(&self) -> NodeTimes {
         let (now, router) = (Instant::now(), &self.router);
         let (peers, groups) = (&router.peers, &router.groups);

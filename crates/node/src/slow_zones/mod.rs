@@ -1,6 +1,6 @@
-//! Leadership leaves a zone that is slow but not dead. Nodes measure their round trips and syncs (`measurements`), a
-//! leader that commits slowly collects them from its voters (`survey`), and hands over (`leaders`) if another voter would
-//! commit much sooner (`decision`).
+//! Moves leadership out of a zone that is slow but not dead. Nodes measure their round trips and syncs (`measurements`). A
+//! leader with slow links collects these times from its voters (`survey`), and transfers its leadership (`leaders`) if
+//! another voter would commit much sooner (`decision`).
 
 pub(crate) mod context;
 mod decision;

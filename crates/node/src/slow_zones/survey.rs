@@ -1,4 +1,5 @@
-//! Collects the times of other nodes. No caller waits for them: it gets the latest answers, and asks again soon.
+//! Collects the latency measurements of other nodes in the background. A caller never waits for them: it gets the cached
+//! answers, and calls again soon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ const ASK_PAUSE: Duration = Duration::from_millis(900);
 const ANSWER_TTL: Duration = Duration::from_secs(5);
 
 impl SlowZonesContext {
-    /// The times of this node, and of those of these nodes that have answered lately.
+    /// Returns the measurements of this node, and of those in `nodes` that have answered lately. Also asks them again.
     pub(super) fn survey(self: &Arc<Self>, nodes: &BTreeSet<u64>) -> BTreeMap<u64, NodeTimes> {
         let (now, me) = (Instant::now(), self.config.id);
         let own = self.own_times();
@@ -38,7 +39,7 @@ impl SlowZonesContext {
         others.chain([(me, own)]).collect()
     }
 
-    /// Whether this node has just refused the question, as earlier releases do.
+    /// Whether `node` has recently refused the question for its times, as earlier releases do.
     pub(super) fn measures_nothing(&self, node: u64) -> bool {
         matches!(self.answers.latest.lock().get(&node), Some((_, None)))
     }

@@ -14,7 +14,7 @@ use zonemq_keys::{Secret, to_hex};
 use zonemq_sqs::shared::SignatureVersion;
 use zonemq_world::Random;
 
-/// As in SNS.
+/// The size of the RSA key, as in SNS.
 const KEY_BITS: usize = 2048;
 /// Subject of the certificate, which the AWS SDK for Java checks.
 const SUBJECT: &str = "sns.amazonaws.com";
@@ -33,13 +33,13 @@ pub(super) enum KeyError {
 /// A private key, ready for signing.
 #[derive(Debug)]
 pub(super) struct SigningKey {
-    /// `ring` does not support SHA-1.
+    /// The key for the `rsa` crate, which makes the SHA-1 signatures that `ring` does not support.
     for_sha1: PrivateKey,
-    /// Needs less than half the time of the `rsa` crate.
+    /// The same key for `ring`, which signs in less than half the time of the `rsa` crate.
     for_sha256: KeyPair,
-    /// In PEM.
+    /// The self-signed certificate in PEM form.
     pub(super) certificate: String,
-    /// Identical on all nodes, and unique to the key.
+    /// A hash of the certificate, which is identical on all nodes, and unique to the key.
     pub(super) fingerprint: String,
 }
 
@@ -56,7 +56,7 @@ impl SigningKey {
         let mut certificate = CertificateParams::new([SUBJECT.to_owned()])?;
         let subject = &mut certificate.distinguished_name;
         subject.push(DnType::CommonName, SUBJECT);
-        // Valid until 4096, so that a cluster can sign after years of downtime.
+        // By default, the certificate is valid until the year 4096, so a cluster can sign after years of downtime.
         let certificate = certificate.self_signed(&for_sha256)?;
         let fingerprint = Sha256::digest(certificate.der());
         Ok(SigningKey {
@@ -82,7 +82,7 @@ impl SigningKey {
     }
 }
 
-/// Random numbers of the world, for the `rsa` crate.
+/// Adapts the node's source of random numbers to the traits that the `rsa` crate needs.
 struct WorldRng<'c, C>(&'c C);
 
 impl<C: Random> TryRng for WorldRng<'_, C> {

@@ -32,7 +32,7 @@ impl Signer {
         join_all(each).await.into_iter().flatten().collect()
     }
 
-    /// The signature of a message, if its topic signs.
+    /// The signature of a received message. `None` if it did not come from a topic, or if signing is off or impossible.
     pub(crate) async fn sign_notification(&self, received: &Notified) -> Option<Signature> {
         let notification = received.notification.as_ref()?;
         let text = notification_to_sign(notification, &received.message.content)?;
@@ -64,7 +64,7 @@ impl Signer {
         })
     }
 
-    /// A node without a replica of the topic asks its leader, and keeps the answer for a moment.
+    /// The topic's signature version. A node without a replica of the topic asks its leader, and caches the answer briefly.
     async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
         if let Some(replica) = self.node.groups.route_to_topic(topic).local_service() {
             return replica.group.read(|state| {

@@ -1,4 +1,4 @@
-//! Cache of recent signatures, for messages with several receivers.
+//! A first-in, first-out cache of recent signatures, so that a message with several receivers is signed only once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use rsa::sha2::{Digest, Sha256};
 use tokio::sync::OnceCell;
 use zonemq_sqs::shared::SignatureVersion;
 
-/// About half a kilobyte each.
+/// The capacity of the cache. An entry takes about half a kilobyte.
 const MAX_ENTRIES: usize = 4096;
 
-/// Signature version, and hash of the text.
+/// The key of the cache: the signature version, and the SHA-256 of the signed text.
 type Signed = (SignatureVersion, [u8; 32]);
 
-/// The first caller computes the signature, the others wait for it.
+/// A cached signature. The first caller computes it, and the others wait for that.
 type Entry = Arc<OnceCell<String>>;
 
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub(super) struct SignatureCache(Mutex<Entries>);
 #[derive(Debug, Default)]
 struct Entries {
     by_text: BTreeMap<Signed, Entry>,
-    /// Oldest first.
+    /// The keys of `by_text`, oldest first.
     order: VecDeque<Signed>,
 }
 

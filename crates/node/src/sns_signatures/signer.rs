@@ -12,14 +12,14 @@ use super::key::SigningKey;
 use super::signature_cache::SignatureCache;
 use crate::secrets::context::SecretsContext;
 
-/// Leaves processors to requests.
+/// The maximum number of signatures that are computed at once, which leaves the other processors to requests.
 const MAX_CONCURRENT: usize = 2;
 
 /// Signs messages on this node.
 #[derive(Debug)]
 pub(crate) struct Signer {
     pub(super) node: Arc<SecretsContext>,
-    /// Set when the first message is signed.
+    /// The cluster's signing key, loaded or created on first use.
     pub(super) key: OnceCell<Arc<SigningKey>>,
     pub(super) cache: SignatureCache,
     pub(super) permits: Semaphore,

@@ -1,4 +1,6 @@
-//! While this node leads a group, it spreads the queues that need it, and ends the hand-over of FIFO queues.
+//! On the leader of a group, decides which queues to spread, that is, to partition over all queue groups. Depending on the
+//! cluster's setting, these are the queues whose sends keep waiting, or all queues. The same task ends the transition of a
+//! newly spread FIFO queue, which `spread-queues.md` calls its hand-over.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use crate::leader::service::LeaderService;
 use crate::leader::spreading::is_spreadable;
 use crate::routing::router::Router;
 
-/// So many idle queues are spread at once.
+/// The maximum number of existing queues that are spread in one period, if all queues are to be spread.
 const QUEUES_PER_PERIOD: usize = 100;
 
 /// Runs once the cluster has queue groups, until the group ends.
@@ -33,14 +35,14 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
             waited.retain(|queue, _| service.group.read(|state| is_spreadable(state, queue)));
             let mut busy = Vec::from_iter(streaks.judge(waited, service.cluster_group.is_none()));
             if service.spreading() == Spreading::All {
-                // Those from before this was chosen.
+                // Also spread the queues that were created before this setting was chosen.
                 busy.extend(service.group.read(|state| {
                     let all = state.queue_keys().filter(|it| is_spreadable(state, it));
                     all.take(QUEUES_PER_PERIOD).cloned().collect::<Vec<_>>()
                 }));
             }
             busy.retain(|queue| !service.is_set_back(queue));
-            // What fails is tried again after the next period.
+            // Failures are retried after the next period.
             join_all(busy.into_iter().map(|queue| service.spread(queue))).await;
             let _ = service.end_hand_overs(&mut empty_since).await;
         }

@@ -1,4 +1,5 @@
-//! Asks the leaders of all groups for the counts of their partitions, while the cluster has spread queues.
+//! Polls the leaders of all groups for the message counts of their partitions of spread queues, so that this node can show
+//! each spread queue as a whole.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -15,11 +16,11 @@ use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 use crate::statistics::partition_readings::GroupReadings;
 
-/// The pause between two readings of so many spread queues. With more, it is longer.
+/// The pause between two polls. It grows by this much for each `QUEUES_PER_PAUSE` spread queues.
 const PAUSE: Duration = Duration::from_secs(1);
 const QUEUES_PER_PAUSE: usize = 100;
 
-/// Runs until the node stops.
+/// Polls the partitions while the cluster has spread queues, until the node stops.
 pub(crate) async fn run(router: Router) {
     let groups = &router.groups;
     groups.until_directory().await;
@@ -56,7 +57,7 @@ pub(crate) async fn run(router: Router) {
     }
 }
 
-/// What the other nodes have last read of groups that have been down since this node started.
+/// Asks the other nodes for their last readings of `groups`, which have not answered since this node started.
 async fn last_of_peers(router: &Router, groups: Vec<u32>) -> Vec<(u32, GroupReadings)> {
     if groups.is_empty() {
         return Vec::new();
@@ -76,7 +77,8 @@ async fn last_of_peers(router: &Router, groups: Vec<u32>) -> Vec<(u32, GroupRead
         .collect()
 }
 
-/// The partitions in some groups. A replica that has just started may have only a part of its messages.
+/// Reads the partitions in these replicas, by group number. A replica that has just started is left out, since it may have
+/// only a part of its messages.
 pub(crate) fn read_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, GroupReadings)> {
     let known = replicas
         .iter()

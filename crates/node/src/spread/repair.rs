@@ -1,5 +1,9 @@
-//! A recovery or a backup can set one group back, so that it forgets a spread queue, its settings or its deletion. The
-//! leader of the cluster's own group compares what the groups know, and has the homes restore what differs.
+//! Repairs spread queues on which the groups disagree (anti-entropy).
+//!
+//! Every queue group stores the settings of every spread queue, with a revision. A recovery or a restore can set one group
+//! back, so that it forgets a queue, a change of its settings, or its deletion. The leader of the cluster's own group
+//! therefore compares what the groups know. If the same difference shows twice in a row, it gives the newest settings to
+//! the queue's home group, which is in charge of passing them on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
@@ -17,21 +21,22 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 
-/// The pause between two comparisons of so many queues. With more, it is longer.
+/// The pause between two comparisons. It grows by this much for each `QUEUES_PER_PAUSE` spread queues.
 const PAUSE: Duration = Duration::from_secs(2);
 const QUEUES_PER_PAUSE: usize = 500;
 
-/// What each group that has answered knows of a queue.
+/// Each answering group's record of one spread queue; `None` if that group does not know the queue.
 type Views = BTreeMap<GroupId, Option<Spread>>;
 
-/// Runs until the node stops.
+/// Compares and repairs spread queues while this node leads the cluster's own group. Runs until the node stops.
 pub(crate) async fn run(router: Router) {
     router.groups.until_directory().await;
     let lead = || async {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
         let (mut is_due, mut before, mut pauses) = (true, BTreeMap::new(), 1);
         loop {
-            // A home that was set back serves nothing until it is repaired.
+            // Look again sooner after a difference, because a home group that was set back serves nothing until it is
+            // repaired.
             sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
             let rules = router.groups.cluster().read(|state| state.cluster().rules);
             is_due |= router.groups.spread_queues() > 0;
@@ -45,7 +50,8 @@ pub(crate) async fn run(router: Router) {
             is_due = !queues.is_empty() || !have_all_answered;
             pauses = u32::try_from(1 + queues.len() / QUEUES_PER_PAUSE).unwrap_or(u32::MAX);
             queues.retain(|_, views| views.values().any(|it| Some(it) != views.values().next()));
-            // Copies that are on their way have arrived by the next comparison.
+            // Repair only differences that have not changed since the last comparison. Others may be changes that are on
+            // their way.
             for (queue, views) in queues
                 .iter()
                 .filter(|(queue, views)| before.get(*queue) == Some(*views))
@@ -62,7 +68,7 @@ pub(crate) async fn run(router: Router) {
         .await;
 }
 
-/// Also returns whether all groups have answered.
+/// Asks all groups for their spread queues. Returns the views of each queue, and whether all groups have answered.
 async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = router.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
@@ -85,7 +91,7 @@ async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
     (queues.collect(), answers.iter().all(Option::is_some))
 }
 
-/// The spread queues that a group knows now. An old state could bring a deleted queue back.
+/// The spread queues of a replica, after it has caught up with its leader. An old state could bring a deleted queue back.
 pub(crate) async fn known_in(
     router: &Router,
     replica: Arc<LeaderService>,
@@ -100,7 +106,8 @@ pub(crate) async fn known_in(
     )
 }
 
-/// If this fails, the next comparison finds the same difference.
+/// Makes the groups agree on the newest settings of a queue, or on its deletion if no queue group has it. If this fails,
+/// the next comparison finds the same difference.
 async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answered: bool) {
     let of_partitions = views
         .iter()
@@ -124,7 +131,7 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
             .await
             .ok()
             .flatten()
-            // Another replica may have answered than before.
+            // Ignore older settings, from another replica than the one that answered before.
             .filter(|it| (it.spread.id, it.spread.revision) >= newest);
         if settings.is_none() {
             return;
@@ -140,7 +147,7 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
     )));
     let _ = router.execute_single_group(home, &command, None).await;
     let rules = router.groups.cluster().read(|state| state.cluster().rules);
-    // A queue that its home does not know may have been deleted.
+    // Restore missing partitions directly only if the home knows the queue. Otherwise it may have been deleted.
     if rules.deliver_to_owners() && matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
         for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
             let route = router.groups.route(group);

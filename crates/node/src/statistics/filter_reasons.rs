@@ -1,4 +1,5 @@
-//! Says why a filter has rejected a message, within a budget of time and memory.
+//! Explains why a subscription's filter has rejected a message. The explanations are limited in rate, and interned, so that
+//! they take little time and memory under load.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,22 +8,23 @@ use zonemq_queue::time::Millis;
 use zonemq_queue::topics::report::FilterInput;
 use zonemq_queue::topics::subscription::Filter;
 
-/// Explaining a filter costs more than evaluating it.
+/// The maximum number of explanations per second. Explaining a filter costs more than evaluating it.
 const MAX_PER_SECOND: usize = 1_000;
-/// Different sentences that events can refer to.
+/// The maximum number of different explanations that are kept.
 const MAX_REASONS: usize = 1_000;
 const MAX_CHARACTERS: usize = 300;
 
-/// The reasons that events refer to. They name keys of filters and no values of messages, so many messages share one.
+/// The interned explanations that message events refer to. They name keys of filters, but no values of messages, so many
+/// messages share one.
 #[derive(Debug, Default)]
 pub(super) struct FilterReasons {
     known: BTreeSet<Arc<str>>,
-    /// The current second, and the explanations in it.
+    /// The current second, and the number of explanations made in it.
     spent: (u64, usize),
 }
 
 impl FilterReasons {
-    /// `None` if the budget is spent.
+    /// Explains why `filter` rejects a message. Returns `None` if this second's budget is spent, or the table is full.
     pub(super) fn explain(
         &mut self,
         now: Millis,

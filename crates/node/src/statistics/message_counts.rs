@@ -17,20 +17,20 @@ use zonemq_queue::time::{Millis, Seconds};
 
 use super::message_events::{EventKind, MessageEvents};
 
-/// Each needs about 300 bytes. Further queues are counted only in the total, until others are deleted.
+/// The maximum number of queues with their own counters, of about 300 bytes each. Further queues are counted only in the
+/// total, until others are deleted.
 const MAX_QUEUES: usize = 100_000;
-/// Requests may wait while so many are compared or dropped.
+/// The number of queues that are examined under one lock when deleted ones are dropped. Requests wait for that lock.
 const QUEUES_PER_LOCK: usize = 250;
 
 /// Counts of all queues. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MessageCounters {
-    // Locked for writing when a queue is counted for the first time, and when it was deleted. All other requests take
-    // a short read lock.
+    // The write lock is taken only to add a queue or to drop deleted ones. All other requests take a short read lock.
     queues: Arc<RwLock<BTreeMap<Arc<QueueKey>, Arc<QueueCounters>>>>,
     /// Total of all queues, including deleted ones.
     total: Arc<Counters>,
-    /// What happened to each message.
+    /// The recent events of single messages.
     pub(crate) events: MessageEvents,
 }
 
@@ -38,13 +38,13 @@ pub(crate) struct MessageCounters {
 struct QueueCounters {
     queue: Arc<QueueKey>,
     counters: Counters,
-    /// When somebody asked for messages last, in milliseconds; 0 if nobody has.
+    /// The time of the last receive, in milliseconds on the leader's clock; 0 if there was none.
     last_receive: AtomicU64,
-    /// Sends that were acknowledged, but not added to the queue.
+    /// The number of sends that were acknowledged, but dropped as duplicates.
     duplicates: AtomicU64,
 }
 
-// No ordering is needed: each is a sum.
+// Relaxed ordering is enough, since the counters are independent sums.
 #[derive(Debug, Default)]
 struct Counters {
     sent: AtomicU64,
@@ -62,7 +62,7 @@ impl Counters {
     }
 }
 
-/// Messages of one queue while this node led, since its start.
+/// The numbers of messages that passed through a queue while this node led, since its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
     /// Acknowledged sends.
@@ -91,11 +91,11 @@ pub(crate) struct CountedRequest {
 #[derive(Debug)]
 enum CountedQueue {
     Known(Arc<QueueCounters>),
-    /// Boxed, since this moves with the request, and a queue is new only once.
+    /// A queue without counters yet. Boxed to keep the request small, since a queue is new only once.
     New(Box<QueueKey>),
 }
 
-/// What the reply does not repeat.
+/// The details of a request that its events need, but that its reply does not repeat: visibility timeouts and message keys.
 #[derive(Debug)]
 enum Handles {
     None,
@@ -105,7 +105,8 @@ enum Handles {
 }
 
 impl MessageCounters {
-    /// The request, if it is about messages of a client. `default_timeout` is the visibility timeout of a queue.
+    /// Prepares the counting of a command, before it is executed. Returns `None` unless it is about the messages of a
+    /// client's queue. `default_timeout` looks up a queue's visibility timeout.
     pub(crate) fn request(
         &self,
         command: &Command,
@@ -134,7 +135,7 @@ impl MessageCounters {
             _ => return None,
         };
         if queue.is_outbox() {
-            // Outboxes are internal.
+            // An outbox is the hidden queue of an HTTP subscription, and is not counted.
             return None;
         }
         let queues = self.queues.read();
@@ -182,7 +183,7 @@ impl MessageCounters {
                     let (original, copy) = (*original, *message);
                     self.events
                         .record(now, queue, [EventKind::Copied { original, copy }]);
-                    // Outboxes of HTTP endpoints are internal.
+                    // The hidden queues of HTTP subscriptions are not counted.
                     if queue.is_outbox() {
                         continue;
                     }
@@ -297,7 +298,7 @@ impl Counters {
     }
 }
 
-/// What the reply tells about single messages.
+/// Derives the events of single messages from a request and its reply.
 fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
     let sent = |message: &SentMessage| EventKind::Sent(message.id);
     let received = |message: &ReceivedMessage| EventKind::Received {

@@ -1,7 +1,7 @@
-//! What happened to single messages during the last hour, as the leader saw it.
+//! The recent events of single messages, as the leader saw them, for `zonemq trace` and the console.
 //!
-//! The events are kept in memory only, within a fixed size. Under load, they reach back less far. Each leader has those
-//! of its own time, so the history of a message is complete only with the events of all nodes.
+//! The events are kept in a ring buffer in memory for up to an hour, and for less under load. Each node has only the events
+//! of the time in which it led, so the history of a message is complete only with those of all nodes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use zonemq_queue::topics::report::{CopyResult, DeliveryReport, Rejection};
 
 use super::filter_reasons::FilterReasons;
 
-/// Older events are dropped.
+/// How long an event is kept at most.
 const RETENTION_MILLIS: u64 = 3_600_000;
-/// Each takes 64 bytes: 16 MB.
+/// The capacity of the buffer. An event takes 64 bytes, so this is 16 MB.
 const MAX_EVENTS: usize = 250_000;
-/// Events that are searched at once, while no request can record its own.
+/// The number of events that a search reads under one lock. No request can record an event meanwhile.
 const EVENTS_PER_LOCK: usize = 10_000;
 
 /// Events of all messages. Clones share them.
@@ -28,11 +28,11 @@ pub(crate) struct MessageEvents(Arc<Mutex<Buffer>>);
 #[derive(Debug, Default)]
 struct Buffer {
     events: VecDeque<MessageEvent>,
-    /// A lower limit than [`MAX_EVENTS`], for lack of memory.
+    /// The capacity that the memory budget allows, at most [`MAX_EVENTS`]. `None` until it is set.
     limit: Option<usize>,
-    /// Events that were dropped before those.
+    /// The number of events that were dropped from the front, and so the position of the first one among all events.
     dropped: usize,
-    /// When the first event was recorded that is not dropped, or dropped last.
+    /// The time from which events are known: that of the last dropped event, or of the first event if none was dropped.
     since: Option<Millis>,
     reasons: FilterReasons,
 }
@@ -40,19 +40,21 @@ struct Buffer {
 /// Something that happened to a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MessageEvent {
-    /// The leader's clock.
+    /// The time of the event, on the leader's clock.
     pub(crate) at: Millis,
     /// The queue that held the message, or that of the subscriber. `None` for a publish.
     pub(crate) queue: Option<Arc<QueueKey>>,
     pub(crate) kind: EventKind,
 }
 
-/// What happened. Requests with a receipt handle name a message by its key, which is known since it was received.
+/// The kind of an event. Deletes and changes of visibility name a message only by the key in its receipt handle, which the
+/// preceding `Received` event links to its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EventKind {
     /// The message is committed. Recorded again if a duplicate was dropped.
     Sent(MessageId),
-    /// The events of the subscribers that get no copy follow at once, unless another group refuses it later.
+    /// A message was published to a topic. The `NotCopied` events of its subscribers follow directly, except for those that
+    /// another group refuses later.
     Published {
         message: MessageId,
         topic: Arc<TopicKey>,
@@ -73,33 +75,33 @@ pub(crate) enum EventKind {
         message: MessageId,
         key: MessageKey,
         receive_count: u32,
-        /// As it was then.
+        /// The visibility timeout of this receive.
         timeout: Seconds,
     },
-    /// Hidden for so long from then on, or returned to the queue if that is zero.
+    /// The visibility timeout was changed to `timeout` from now on. With zero, the message is visible again.
     Hidden {
         key: MessageKey,
         timeout: Seconds,
     },
     Deleted(MessageKey),
-    /// By an operator.
+    /// An operator has deleted the message.
     DeletedById(MessageId),
     Moved(Box<Moved>),
 }
 
-/// Why a subscriber has got no copy.
+/// Why a subscriber has not received a copy of a published message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Miss {
-    /// By its filter policy. Under load, the reason is not known.
+    /// The subscription's filter policy has rejected the message. Under load, the explanation may be missing.
     Filtered(Option<Arc<str>>),
     Rejected(Rejection),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MessageHistory {
-    /// In order.
+    /// The events of the message, oldest first.
     pub(crate) events: Vec<MessageEvent>,
-    /// Earlier events are not known. `None` if nothing was recorded yet.
+    /// The time from which events are known. `None` if nothing was recorded yet.
     pub(crate) since: Option<Millis>,
 }
 
@@ -152,13 +154,13 @@ impl MessageEvents {
         }
     }
 
-    /// Keeps only as many further events as fit into these bytes, even after the buffer has doubled.
+    /// Limits the number of events so that they fit into `bytes`, even if the buffer's capacity has just doubled.
     pub(crate) fn limit_to(&self, bytes: usize) {
         let most = (bytes / 2 / size_of::<MessageEvent>()).next_power_of_two();
         self.0.lock().limit = Some(most.min(MAX_EVENTS));
     }
 
-    /// Frees old events. No new ones replace them on a node that is idle, or leads no longer.
+    /// Frees the events that are too old. On a node that is idle or no longer leads, no new events would push them out.
     pub(crate) fn expire(&self, now: Millis) {
         let mut buffer = self.0.lock();
         buffer.make_room(now, usize::MAX);
@@ -167,10 +169,10 @@ impl MessageEvents {
         }
     }
 
-    /// What happened to the message with this id.
+    /// The recorded events of the message with this id.
     pub(crate) fn of(&self, id: MessageId) -> MessageHistory {
         let mut events = Vec::new();
-        // Where it was received last.
+        // The queue and key under which the message was last received. Later deletes name only these.
         let mut location = None;
         let since = self.for_each(|event| {
             if event.is_of(id, location.as_ref()) {

@@ -1,4 +1,5 @@
-//! What the partitions of spread queues last reported, so that this node can show each of them as one queue.
+//! Caches the latest message counts of the partitions of spread queues, so that this node can show each as one queue. A
+//! spread queue has a partition in every queue group. `spread/readings.rs` polls them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,28 +13,29 @@ use zonemq_queue::time::Millis;
 use super::message_counts::Counts;
 use super::queue_history::Rates;
 
-/// One partition, as its leader sees it.
+/// The state of one partition, as its leader sees it: the messages that it `holds`, and those that have `moved` through it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PartitionReading {
     pub(crate) holds: QueueStatistics,
     pub(crate) moved: Counts,
     pub(crate) rates: Rates,
-    /// The nodes on which receivers wait.
+    /// The number of nodes on which receivers wait.
     pub(crate) waiting_nodes: usize,
     pub(crate) last_receive: Option<Millis>,
     pub(crate) can_receive: bool,
 }
 
-/// The partitions in one group. Those that have nothing to report are left out.
+/// The readings of the partitions in one group, by queue. Partitions that have nothing to report are left out.
 pub(crate) type GroupReadings = Vec<(QueueKey, PartitionReading)>;
 
 /// A partition as it was last read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KnownPartition {
     pub(crate) group: u32,
-    /// Whether its group has a leader that has just answered. Otherwise the reading is old.
+    /// Whether the partition's group has a leader that answered the last poll. Otherwise the reading is old.
     pub(crate) is_available: bool,
-    /// Whether this node or another has read it since its start. Otherwise the reading is zero, whatever the partition holds.
+    /// Whether there is any reading of the group, from this node or from a peer. Otherwise `reading` is zero, whatever the
+    /// partition holds.
     pub(crate) is_counted: bool,
     pub(crate) reading: PartitionReading,
 }
@@ -41,7 +43,7 @@ pub(crate) struct KnownPartition {
 #[derive(Debug, Default)]
 struct OfGroup {
     is_available: bool,
-    /// `None` until the group has answered.
+    /// The readings by queue; `None` until the group has answered.
     by_queue: Option<BTreeMap<QueueKey, PartitionReading>>,
 }
 
@@ -50,7 +52,7 @@ struct OfGroup {
 pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, OfGroup>>>);
 
 impl PartitionReadings {
-    /// A group that has not been asked yet counts as available.
+    /// The last reading of a queue's partition in one group. A group that has not been asked yet counts as available.
     pub(crate) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
         let all = self.0.read();
         let known = all.get(&group);
@@ -69,7 +71,7 @@ impl PartitionReadings {
         !self.0.read().is_empty()
     }
 
-    /// The groups that were asked, and whose partitions are missing from all counts.
+    /// The number of groups that were asked but have never answered, so that their partitions are missing from all counts.
     pub(crate) fn uncounted_groups(&self) -> usize {
         self.0
             .read()
@@ -91,7 +93,8 @@ impl PartitionReadings {
         )
     }
 
-    /// A group that has not answered keeps its last readings: zero would hide its messages.
+    /// Stores the result of a poll. A group that has not answered keeps its last readings, since zero would hide its
+    /// messages.
     pub(crate) fn update(&self, group: u32, readings: Option<GroupReadings>, has_leader: bool) {
         let mut all = self.0.write();
         let known = all.entry(group).or_default();

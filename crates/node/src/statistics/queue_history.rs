@@ -1,8 +1,11 @@
-//! How many messages each queue held during the last hour, and how many passed through it.
+//! An in-memory time series of each queue during the last hour: how many messages it held, and how many passed through it.
 //!
-//! Every few seconds, the queues are recorded that have changed. So idle queues take no memory. If very many are busy,
-//! the oldest records are merged into minutes, and only if that is not enough, the history is shorter. Replicas also
-//! keep [copies] of what their leaders have recorded.
+//! Every five seconds, a replica makes a *record*, with a [`Point`] for each queue that has changed. So idle queues add no
+//! points. Records are stored as [`Step`]s. A step begins as one record; if there are more than [`MAX_POINTS`] points, the
+//! oldest steps of the same minute are merged, and only if that is not enough, the oldest are dropped.
+//!
+//! The records from one start of a replica to its stop are a *run*, with a random id. Only leaders count traffic, so
+//! replicas also keep [copies] of what other runs have recorded while they led.
 
 pub(crate) mod copies;
 mod periods;
@@ -23,13 +26,13 @@ use super::message_counts::Counts;
 use super::queue_samples::{STEP_MILLIS, Standing};
 
 pub(crate) const STEP: Duration = Duration::from_millis(STEP_MILLIS);
-/// An hour.
+/// The number of records that are kept: an hour.
 const MAX_RECORDS: u32 = 720;
-/// Each takes 36 bytes: 18 MiB.
+/// The maximum number of points in a history. Each takes 36 bytes, so this is 18 MiB.
 const MAX_POINTS: usize = 1 << 19;
-/// The last minute is never merged: rates and short periods need it.
+/// The number of recent steps that are never merged. Rates and short periods need the last minute in full detail.
 const UNMERGED_STEPS: usize = 12;
-/// Steps over which rates are measured.
+/// The number of recent steps over which rates are averaged.
 const RATE_STEPS: usize = 2;
 
 /// The state of a queue, as applied on this node.
@@ -42,7 +45,7 @@ pub(crate) struct QueueReading {
     pub(crate) moved: Counts,
 }
 
-/// A reading with what only the history needs.
+/// The input of the history for one queue: its reading, when its oldest message arrived, and its count of duplicates.
 #[derive(Clone, Debug)]
 pub(crate) struct QueueRecord {
     pub(crate) reading: QueueReading,
@@ -56,11 +59,11 @@ pub(crate) struct QueueHistory(Arc<Mutex<Histories>>);
 
 #[derive(Debug, Default)]
 struct Histories {
-    /// Tells this run of the replica from all others in its group.
+    /// The id of this run of the replica, which distinguishes it from all other runs in its group.
     run: u64,
     own: History,
     copies: Copies,
-    /// What the replica has seen since its last record.
+    /// The Raft terms that the replica has seen since its last record.
     standing: Standing,
     /// Since when this node has been the leader.
     leads_since: Option<Millis>,
@@ -68,7 +71,7 @@ struct Histories {
     due: Option<(Millis, u64)>,
 }
 
-/// By run. A copy knows only the queues that have had messages.
+/// The copies of other runs, by their ids. A copy knows only the queues that have had messages.
 #[derive(Debug, Default)]
 struct Copies(BTreeMap<u64, History>);
 
@@ -76,23 +79,23 @@ struct Copies(BTreeMap<u64, History>);
 #[derive(Debug, Default)]
 struct History {
     queues: BTreeMap<QueueKey, Known>,
-    /// Numbers of queues are not used again.
+    /// The number for the next new queue. Points refer to queues by number, and numbers are never reused.
     next_number: u32,
     steps: VecDeque<Step>,
-    /// The sums over all steps.
+    /// The total numbers of records and of points in `steps`.
     records: u32,
     points: usize,
-    /// What queues held before the first step, if anything, by their number.
+    /// The messages that queues held before the first step, by the queue's number. Empty queues are left out.
     before: BTreeMap<u32, Holds>,
     /// The number and the time of the last record that was dropped.
     cut: Option<(u64, Millis)>,
 }
 
-/// A queue as of its last reading.
+/// A queue's number, and its values in the last record, from which the next changes are computed.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     number: u32,
-    /// The time of its first reading.
+    /// The time of the first record that included the queue.
     since: Millis,
     holds: Holds,
     moved: Counts,
@@ -111,11 +114,11 @@ impl Holds {
     }
 }
 
-/// When a record is made.
+/// The time of a record, and the replica's view of its group at that time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Moment {
     pub(crate) at: Millis,
-    /// Tests can have advanced it.
+    /// The queue time, which differs from `at` if a test has advanced the clock.
     pub(crate) queue_time: Millis,
     pub(crate) standing: Standing,
 }
@@ -125,7 +128,7 @@ pub(crate) struct Moment {
 pub(crate) struct Window {
     /// The start of the first interval.
     pub(crate) from_millis: u64,
-    /// The length of each.
+    /// The length of each interval.
     pub(crate) interval_millis: u64,
     pub(crate) intervals: usize,
 }
@@ -153,7 +156,7 @@ pub(crate) struct Rates {
 }
 
 impl QueueHistory {
-    /// To be called first. A group that `is_new` has not counted anything yet.
+    /// Begins a run. Must be called first. `is_new` says that the replica's log is empty, so no earlier counts are missing.
     pub(crate) fn begin(&self, run: u64, is_new: bool) {
         let mut all = self.0.lock();
         (all.run, all.standing.first_term) = (run, is_new.then_some(0));
@@ -176,12 +179,13 @@ impl QueueHistory {
         self.0.lock().due = Some((at, term));
     }
 
-    /// Returns that once, to the caller that makes the record.
+    /// Takes the time and term that [`Self::note_due`] has stored, so that only one caller makes the record.
     pub(crate) fn take_due(&self) -> Option<(Millis, u64)> {
         self.0.lock().due.take()
     }
 
-    /// The terms of the moment are those that were noted. Returns whether this node has led in any.
+    /// Adds a record. The terms in `moment` are replaced by those from [`Self::note_term`]. `queues` must be sorted by key.
+    /// Returns whether this node has led since the previous record.
     pub(crate) fn record(&self, mut moment: Moment, queues: &[QueueRecord]) -> bool {
         let all = &mut *self.0.lock();
         moment.standing = Standing {
@@ -197,7 +201,8 @@ impl QueueHistory {
         has_led
     }
 
-    /// Notes that the next step may have begun in an earlier term than the one in which the last was recorded.
+    /// Marks the first term of the next record as unknown. The last record has waited for an election, so the next one may
+    /// cover an earlier term than that in which the last was made.
     pub(crate) fn forget_first_term(&self) {
         self.0.lock().standing.first_term = None;
     }
@@ -207,7 +212,7 @@ impl QueueHistory {
         self.0.lock().leads_since
     }
 
-    /// The last hour in so many intervals, or less if the history is shorter.
+    /// A window of `intervals` intervals that covers the last hour, or the whole history if that is shorter.
     pub(crate) fn window(&self, now: Millis, intervals: usize) -> Window {
         let step = STEP_MILLIS;
         let first = self
@@ -238,7 +243,7 @@ impl QueueHistory {
     }
 }
 
-/// Counts of a few seconds, and messages in a queue.
+/// Narrows a count to 32 bits, which is enough for the traffic of a few seconds and for the messages in a queue.
 fn small(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
@@ -272,7 +277,7 @@ impl History {
             if (known.holds, known.moved, known.duplicates) == (holds, moved, duplicates) {
                 continue;
             }
-            // A queue that was deleted and created again counts anew.
+            // If a counter has gone down, the queue was deleted and created again, and counts from zero.
             let since = |now: u64, before: u64| small(now.checked_sub(before).unwrap_or(now));
             changed.push(Point {
                 number: known.number,
@@ -328,7 +333,7 @@ impl History {
         self.steps.back().map(|it| (it.number, it.at)).or(self.cut)
     }
 
-    /// Merges the oldest two steps that are of the same minute. `None` if there are none.
+    /// Merges the oldest two neighbouring steps of the same minute. Returns `None` if there are none.
     fn merge_oldest(&mut self) -> Option<()> {
         let mut old = 1..self.steps.len().saturating_sub(UNMERGED_STEPS);
         let at = old.find(|at| self.steps[at - 1].can_merge(&self.steps[*at]))?;
@@ -378,7 +383,7 @@ impl History {
             .flat_map(|it| it.records_of(known.number, STEP_MILLIS))
         {
             visible = point.map_or(visible, |point| point.holds.visible);
-            // A step tells of the time before it.
+            // A record describes the time before it, so one at the end of an interval belongs to that interval.
             let since = at.0.checked_sub(window.from_millis + 1);
             let index = since.map(|since| since / window.interval_millis.max(1));
             let index = index.and_then(|index| usize::try_from(index).ok());

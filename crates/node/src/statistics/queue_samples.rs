@@ -1,7 +1,10 @@
-//! Combines what the replicas have recorded of a queue into samples for CloudWatch.
+//! Combines what the replicas have recorded of a queue (see `queue_history.rs`) into samples for CloudWatch.
 //!
-//! Every replica knows what a queue holds, but only a leader counts the messages that pass. A leader that fails takes
-//! the counts since its last record with it, and the period is then marked as incomplete.
+//! Every replica knows how many messages a queue holds, so the depth in a period comes from the best-informed one. But only
+//! a leader counts the messages that pass, so the traffic is the sum over all runs (a run is one replica's time from start
+//! to stop). A leader that fails loses its counts since its last record. To detect this, each record names the Raft terms
+//! that its replica has seen and led. A period's traffic is complete only if the leader of each of its terms has recorded
+//! that term to its end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,32 +16,33 @@ use super::message_counts::Counts;
 
 /// The time between two records.
 pub(crate) const STEP_MILLIS: u64 = 5_000;
-/// A record is missing if it is this late.
+/// A record counts as missing once it is this late.
 const LATE_MILLIS: u64 = 2_000;
-/// A little more than the history keeps, so that a query for more is told.
+/// How far back missing periods are reported. This is a little more than the history keeps, so that a query for more learns
+/// that data is missing.
 const EXPECTED_MILLIS: u64 = 62 * 60_000;
 
-/// What a replica knew of its group when it made a record.
+/// A replica's view of its Raft group during a record: the terms, whether there was a leader, and the applied index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
-    /// The term at the record before. `None` if the replica has started since, unless its group was new then, or if that
-    /// record has waited for another term.
+    /// The term at the previous record. `None` if the replica has started since, unless its group was new then, or if that
+    /// record has waited for an election.
     pub(crate) first_term: Option<u64>,
     pub(crate) last_term: u64,
-    /// The terms in which it has led since then.
+    /// The terms in which the replica has led since the previous record.
     pub(crate) led_terms: BTreeSet<u64>,
     pub(crate) has_leader: bool,
     pub(crate) applied: u64,
-    /// Whether some group has never reported its partitions to it.
+    /// Whether some group has never reported its partitions of spread queues to this node.
     #[serde(default)]
     pub(crate) lacks_partitions: bool,
-    /// Whether it is the last record before a shutdown.
+    /// Whether this is the last record before a shutdown.
     #[serde(default)]
     pub(crate) is_last: bool,
 }
 
 impl Standing {
-    /// Includes the time until a later record.
+    /// Extends this standing to cover the time until a later record.
     pub(super) fn extend(&mut self, later: &Standing) {
         *self = Standing {
             first_term: self.first_term,
@@ -49,17 +53,17 @@ impl Standing {
     }
 }
 
-/// One period on one replica.
+/// The records of one queue in one period of time, as one run of a replica has made them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Period {
     pub(crate) standing: Standing,
-    /// Its last record with a leader, if it has any, in milliseconds.
+    /// The time in milliseconds of the period's last record with a leader, or of its last record if none had a leader.
     pub(crate) until: u64,
-    /// At that time: visible, in flight, delayed, and the age of the oldest message in seconds. `None` if the queue did
-    /// not exist.
+    /// At the time `until`: the visible, in-flight and delayed messages, and the age of the oldest one in seconds. `None`
+    /// if the queue did not exist.
     pub(crate) holds: Option<[u64; 4]>,
     pub(crate) moved: Counts,
-    /// The part of the sent messages that a FIFO queue has dropped.
+    /// How many of the sent messages a FIFO queue has dropped as duplicates.
     #[serde(default)]
     pub(crate) duplicates: u64,
 }
@@ -69,19 +73,19 @@ pub(crate) struct Period {
 pub(crate) struct ReplicaPeriods {
     pub(crate) group: u32,
     pub(crate) periods: BTreeMap<u64, Period>,
-    /// `None` in release 0.3, whose records nobody copies.
+    /// The id of the replica's current run. `None` in release 0.3, whose records nobody copies.
     #[serde(default)]
     pub(crate) run: Option<u64>,
-    /// That of the queue.
+    /// When the queue was created; `None` if this replica does not have it.
     #[serde(default)]
     pub(crate) created_at: Option<Millis>,
-    /// The periods of other runs of replicas.
+    /// The periods of the other runs of which this replica has copies, by their ids.
     #[serde(default)]
     pub(crate) copies: BTreeMap<u64, BTreeMap<u64, Period>>,
 }
 
-/// The period with this start in each run of the replicas of a group, from its fullest copy.
-/// A run without a number goes by the position of its replica.
+/// The period that begins at `start` in each run of a group's replicas, from its most complete copy. The key is `Ok` with
+/// the id of the run, or `Err` with the position in `replicas` for a run without an id.
 fn by_run(
     replicas: &[ReplicaPeriods],
     group: u32,
@@ -115,14 +119,15 @@ fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> 
     by_run(replicas, group, start).into_values().collect()
 }
 
-/// The next period of the runs that have recorded this one to its end. That of any other can hold counts of this one.
+/// The period after `start..end`, from the runs that have recorded `start..end` to its end. In any other run, the next
+/// period may contain counts of this one.
 fn following(replicas: &[ReplicaPeriods], group: u32, start: u64, end: u64) -> Vec<&Period> {
     let (this, mut next) = (by_run(replicas, group, start), by_run(replicas, group, end));
     next.retain(|run, _| this.get(run).is_some_and(|it| it.until >= end * 1000));
     next.into_values().collect()
 }
 
-/// The replica that knew most at the end of a period. `None` if none had a leader, since others may have had one.
+/// The period of the replica that knew most at its end. `None` if none had a leader, since all of them may be outdated.
 fn best<'p>(periods: &[&'p Period]) -> Option<&'p Period> {
     let led = periods.iter().copied().filter(|it| it.standing.has_leader);
     led.max_by_key(|it| {
@@ -135,15 +140,17 @@ fn best<'p>(periods: &[&'p Period]) -> Option<&'p Period> {
     })
 }
 
-/// Whether the leader of each term of a group has recorded it to its end, or to the time `until`. Replicas make their
-/// records at slightly different moments, so the periods before and after show where a term at the boundary was counted.
+/// Whether the traffic of a period is complete: the leader of each of its terms has recorded that term to its end, or to
+/// the time `until`. Replicas make their records at slightly different moments, so the periods `before` and `after` show
+/// whether a term at a boundary was counted there.
 fn is_complete([before, periods, after]: [&[&Period]; 3], until: u64) -> bool {
     let standings = || periods.iter().map(|it| &it.standing);
     let end = periods.iter().map(|it| it.until).fold(until, u64::max);
     let mut at_end = periods.iter().filter(|it| it.until == end);
     let leads = |it: &Standing| !it.is_last && it.led_terms.contains(&it.last_term);
     let has_led_at_end = at_end.any(|it| leads(&it.standing));
-    // A follower that has just started makes its record late, and may know a term that began after the period.
+    // If a leader has recorded the end of the period, only leaders tell the last term. A follower that has just started
+    // makes its record late, and may know a term that began after the period.
     let witnesses = standings().filter(|it| !has_led_at_end || !it.led_terms.is_empty());
     let last = witnesses.map(|it| it.last_term).max().unwrap_or(0);
     let is_counted = |term| {
@@ -173,7 +180,7 @@ fn is_complete([before, periods, after]: [&[&Period]; 3], until: u64) -> bool {
     })
 }
 
-/// The starts of the periods of this length that should have a record by the time `due`, and of all that have one.
+/// The starts, in seconds, of all periods of length `millis` that have a record, or should have one by the time `due`.
 fn starts(replicas: &[ReplicaPeriods], millis: u64, due: u64) -> BTreeSet<u64> {
     let runs = replicas
         .iter()
@@ -195,7 +202,8 @@ fn starts(replicas: &[ReplicaPeriods], millis: u64, due: u64) -> BTreeSet<u64> {
     starts
 }
 
-/// The samples of a queue with this home and these partitions for periods of so many seconds, ordered by time.
+/// The samples of a queue in periods of `seconds`, ordered by time. `home` is the number of the queue's Raft group, and
+/// `partitions` are all groups that hold a part of it.
 pub(crate) fn combine(
     replicas: &[ReplicaPeriods],
     home: u32,
@@ -212,7 +220,7 @@ pub(crate) fn combine(
             .iter()
             .map(|it| of_runs(replicas, *it, start))
             .collect();
-        // The home goes on counting a partition without a leader as it has last seen it.
+        // The depth comes from the home group, which keeps counting an unavailable partition as it has last seen it.
         let known: Vec<&Period> = groups.iter().filter_map(|it| best(it)).collect();
         let ages = known.iter().filter_map(|it| it.holds).map(|[.., age]| age);
         let sum = |of: fn(&Period) -> u64| groups.iter().flatten().map(|it| of(it)).sum::<u64>();

@@ -1,4 +1,4 @@
-//! Counts what topics have published while this node led, and what has become of it in each subscription.
+//! Counts the messages that were published to each topic while this node led, and their result in each subscription.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,9 +16,10 @@ use zonemq_queue::topics::subscription::Filter;
 
 use crate::mistakes::{Mistake, Mistakes};
 
-/// A rate is the mean of so many whole seconds, like the rates of queues.
+/// A rate is the mean over this many whole seconds, like the rates of queues.
 const RATE_SECONDS: u32 = 10;
-/// Explaining a filter costs more than evaluating it. So that is done once a second, and for so many filters of an entry.
+/// The maximum number of filters whose explanation is renewed for one log entry. Explaining a filter costs more than
+/// evaluating it, so each is also renewed at most once a second.
 const EXPLAINED_PER_ENTRY: usize = 50;
 
 /// The counts of the topics in one group.
@@ -28,16 +29,16 @@ pub(crate) struct TopicCounts(Mutex<BTreeMap<Arc<TopicKey>, TopicTraffic>>);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TopicTraffic {
     pub(crate) published: Rate,
-    /// To all subscriptions.
+    /// The deliveries to all subscriptions together.
     pub(crate) delivered: Rate,
     pub(crate) subscriptions: BTreeMap<SubscriptionId, SubscriptionTraffic>,
 }
 
-/// A count that knows its last seconds.
+/// A counter that also keeps its counts of the last seconds, to compute a rate.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rate {
     pub(crate) total: u64,
-    /// Each second with its count.
+    /// The recent seconds in which something was counted, each with its count, oldest first.
     recent: Vec<(u64, u32)>,
 }
 
@@ -62,7 +63,7 @@ impl Rate {
     }
 }
 
-/// The messages of a subscription by their result. Stable: tools read it.
+/// The number of a subscription's messages with each result. Tools read it, so its format must stay stable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct CopyCounts {
     pub(crate) delivered: u64,
@@ -76,7 +77,7 @@ pub(crate) struct SubscriptionTraffic {
     pub(crate) counts: CopyCounts,
     /// The last failure since the last delivery.
     failure: Option<Failure>,
-    /// Why a filter has rejected a recent message, and when.
+    /// Why a recent message was filtered out, the filter that did so, and when.
     omission: Option<(Omission, Filter, Millis)>,
     is_filtered_since_delivery: bool,
 }
@@ -88,8 +89,8 @@ enum Failure {
 }
 
 impl SubscriptionTraffic {
-    /// Why the subscription does not get its messages, and whether that needs attention. It names no value of a message.
-    /// What was repaired meanwhile, by another filter or by creating the queue, needs none.
+    /// Why the subscription does not get its messages, and whether that needs attention. The text quotes no value of a
+    /// message. A problem that was repaired meanwhile, by another filter or by creating the queue, needs no attention.
     pub(crate) fn reason(
         &self,
         filter: Option<&Filter>,
@@ -109,7 +110,7 @@ impl SubscriptionTraffic {
                 (format!("the endpoint has not taken a message: {why}"), true)
             }
         });
-        // Among equals, the omission wins, since it keeps messages from getting any further.
+        // If both are equally urgent, the filter's reason wins, since the filter stops messages first.
         failure
             .into_iter()
             .chain(omission)
@@ -210,7 +211,8 @@ impl TopicCounts {
         self.0.lock().iter().for_each(|(key, it)| read(key, it));
     }
 
-    /// A topic may be created again before [`Self::retain`] has missed it.
+    /// Forgets a topic's counts if the command deletes it. [`Self::retain`] would not notice a topic that is created again
+    /// at once.
     pub(crate) fn forget_if_deleted_by(&self, command: &Command) {
         if let Command::Topic(command) = command
             && let TopicCommand::Delete { topic } = &**command
@@ -222,7 +224,7 @@ impl TopicCounts {
     /// Forgets deleted topics and subscriptions.
     pub(crate) fn retain(&self, existing: impl FnOnce() -> Topics) {
         let mut all = self.0.lock();
-        // Read under the lock, so that it has all that was counted.
+        // Read the topics under the lock, so that they include every topic that has been counted.
         let existing = existing();
         all.retain(|key, traffic| {
             let ids: BTreeSet<_> = existing.subscriptions_to(key).map(|(id, _)| id).collect();

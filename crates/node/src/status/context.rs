@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that its status and its health checks use.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -30,6 +30,6 @@ pub(crate) struct StatusContext {
     /// Whether the node is about to stop.
     pub(crate) is_stopping: AtomicBool,
     pub(crate) diagnosis: LatestDiagnosis,
-    /// Limits the surveys that callers have asked for.
+    /// Limits the concurrent requests to `/admin/statuses`, each of which queries all nodes.
     pub(crate) surveys: Semaphore,
 }

@@ -17,7 +17,8 @@ use super::queue_groups;
 use super::replicas::QueueNames;
 use crate::readiness::FILE_IS_PENDING;
 
-/// Load balancers give up after a second. If a node is silent, the diagnosis is ready for the next check.
+/// How long `/health` waits for a diagnosis of the cluster. Load balancers give up after a second. If a silent node makes
+/// the diagnosis take longer, it is ready for the next check.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(200);
 const CATCHING_UP: &str = "this node is catching up";
 
@@ -65,22 +66,24 @@ pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     (status, lines.join("\n") + "\n").into_response()
 }
 
-/// Whether a router should pass requests to this node. Under load, a node is often catching up for a moment.
+/// Whether a regional router should pass requests to this node. Unlike `/health`, this tolerates catching up, which a node
+/// under load often does for a moment.
 pub(crate) fn can_serve(node: &StatusContext, group: &GroupStatus) -> bool {
     problem(node, group).is_none_or(|reason| reason == CATCHING_UP)
 }
 
-/// Why this node is not healthy. `group` is the cluster's own.
+/// Why this node is not healthy, or `None` if it is. `group` is the status of the cluster's own Raft group.
 fn problem(node: &StatusContext, group: &GroupStatus) -> Option<&'static str> {
     let leader_hears_majority = node.disk_monitor.leader_hears_majority();
     let routes = node.groups.queue_groups();
-    // Other queue groups continue without the cluster's own group. A node that has just started may yet find its leader.
+    // A node is healthy without a leader of the cluster's own group, as long as queue groups serve. That does not apply to
+    // a node that has just started, and may yet find that leader.
     let serves_without_leader = leader_problem(group, leader_hears_majority).is_some()
         && group.copy != CopyState::Empty
         && node.router.reports.are_complete()
         && routes.iter().any(|route| route.current_report().is_some());
     let reason = health_problem(group, leader_hears_majority).filter(|_| !serves_without_leader);
-    // A node with a full disk gets no entries, but passes requests on like any other.
+    // A node with a full disk gets no entries and so stays behind, but passes requests on like any other.
     let reason = reason.filter(|it| *it != CATCHING_UP || !node.disk_monitor.disk().is_full);
     let reason = reason.or_else(|| queue_groups::health_problem(node));
     let reason = reason.or_else(|| node.readiness.is_file_pending().then_some(FILE_IS_PENDING));

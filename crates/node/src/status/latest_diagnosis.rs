@@ -1,4 +1,5 @@
-//! The latest diagnosis on a node, for `/health` and the metrics. It is renewed only while somebody asks for it.
+//! Caches the latest diagnosis of the cluster (which groups are available), for `/health` and the metrics. A background
+//! task renews it, but only while somebody keeps asking for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use zonemq_admin::diagnosis::Diagnosis;
 
 /// Renewals go on for this long after a request, so that the next scrape or health check need not wait.
 const WANTED_FOR: Duration = Duration::from_mins(1);
-/// A pause between two renewals, plus the time that a silent node takes.
+/// How long a diagnosis is valid: the pause between two renewals, plus the timeout for a silent node, with some margin.
 const MAX_AGE: Duration = Duration::from_millis(2_500);
 
 #[derive(Debug, Default)]
@@ -19,7 +20,7 @@ pub(crate) struct LatestDiagnosis {
 }
 
 impl LatestDiagnosis {
-    /// A recent diagnosis, if there is one within this time.
+    /// Returns a recent diagnosis, and waits up to `wait` for one.
     pub(crate) async fn get(&self, wait: Duration) -> Option<Arc<Diagnosis>> {
         self.requested.send_replace(Some(Instant::now()));
         let mut latest = self.latest.subscribe();
@@ -31,7 +32,7 @@ impl LatestDiagnosis {
 
     pub(crate) async fn until_wanted(&self) {
         let is_wanted = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < WANTED_FOR);
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.requested.subscribe().wait_for(is_wanted).await;
     }
 

@@ -1,4 +1,4 @@
-//! What a node reports about itself: its status and its health, and the same of the other nodes.
+//! The status and the health checks of a node, and the collection of the statuses of all nodes for a diagnosis.
 
 pub(crate) mod context;
 pub(crate) mod health;

@@ -100,7 +100,8 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
     }
 }
 
-/// The same with all that a [diagnosis](zonemq_admin::diagnosis) needs.
+/// Like [`status_of`], with the details that a [diagnosis](zonemq_admin::diagnosis) needs, such as the state of each
+/// replica.
 pub(crate) fn status_with_replicas(node: &StatusContext, names: QueueNames) -> Status {
     Status {
         replicas: Some(replicas(node, names)),
@@ -133,7 +134,7 @@ pub(crate) fn peer_status(node: &StatusContext) -> PeerStatus {
     }
 }
 
-/// `GET /admin/status`
+/// `GET /admin/status`: the status of this node. The path is public, so the names of queues are left out.
 pub(crate) async fn status(State(node): State<Arc<StatusContext>>) -> Json<Status> {
     Json(status_with_replicas(&node, QueueNames::Hidden))
 }

@@ -9,7 +9,7 @@ use crate::http::refusal::Refusal;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::Route;
 
-/// Empty in a cluster without queue groups.
+/// The status of each queue group, from its leader's last report. Empty in a cluster without queue groups.
 pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
     let members = node.groups.placed.borrow().clone();
     let status = |route: &Route| {
@@ -88,7 +88,7 @@ pub(crate) fn health_problem(node: &StatusContext) -> Option<&'static str> {
     }
 }
 
-/// Whether this node should vote in a queue group of which it has not all data.
+/// Whether the placement wants this node to vote in a queue group of which it has no complete replica yet.
 pub(crate) fn lacks_data(node: &StatusContext) -> bool {
     let members = node.groups.placed.borrow().clone();
     let mut groups = node.groups.queue_groups().iter();

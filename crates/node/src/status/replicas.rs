@@ -15,9 +15,9 @@ use super::context::StatusContext;
 use crate::leader::service::LeaderService;
 use crate::routing::route::{Absence, Route};
 
-/// More would not fit into a message to the operator.
+/// The maximum number of queue names in a report. More would not fit into a message to the operator.
 const MAX_QUEUE_NAMES: usize = 20;
-/// A younger change of a spread queue may only be waiting for an election.
+/// How long a change of a spread queue must be pending before it is reported. A younger one may only await an election.
 const OVERDUE_MILLIS: u64 = 2_000;
 
 /// Whether the reader of a report may see the names of queues.
@@ -38,7 +38,7 @@ impl QueueNames {
     }
 }
 
-/// The replicas that run, and those that are being opened or were given up.
+/// Describes this node's replicas: those that run, those that are being opened, and those that have moved away.
 pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> {
     let describe = |route: &Route| {
         if let Some(service) = route.local_service() {
@@ -72,7 +72,7 @@ pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
             .filter(|(queue, _)| state.visibility_timeout(queue).is_some())
     };
     let marked = |queue: &QueueKey| format!("{}{}", queue.name, Contents::PARTITION_MARK);
-    // Spread queues are in every group, and must not push out the queues that are only in this one.
+    // Spread queues come last, since they are in every group, and must not push out the queues that are only in this one.
     let all = whole
         .map(|queue| queue.name.clone())
         .chain(partitions().map(|(queue, _)| marked(queue)));
@@ -117,7 +117,7 @@ fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges
     if !group.read(State::has_any_pending_copies) {
         return PendingChanges::default();
     }
-    // A clone, so that no entry waits while the channels are searched.
+    // Search a clone of the state, so that entries can be applied meanwhile.
     let state = group.read(Clone::clone);
     let pending =
         state.changes_pending_since(Millis(group.time().now().0.saturating_sub(OVERDUE_MILLIS)));
@@ -176,12 +176,13 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
     }
 }
 
-/// The contents of some groups, by their numbers.
+/// A summary of the queues and messages in each of these replicas, by group number. Replicas that have just started are
+/// left out.
 pub(crate) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents)> {
     let known = replicas
         .iter()
         .filter(|it| it.group.status().knows_committed);
-    // On clones, so that requests are not blocked while the queues are counted.
+    // Count in clones of the states, so that requests are not blocked.
     known
         .map(|it| {
             (

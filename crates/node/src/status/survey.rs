@@ -1,4 +1,4 @@
-//! Asks all nodes for their status, from which a [diagnosis](zonemq_admin::diagnosis) is made.
+//! Asks all nodes for their status (a *survey*), from which a [diagnosis](zonemq_admin::diagnosis) of the cluster is made.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use super::replicas::QueueNames;
 use crate::cluster_query::inspection::Inspection;
 use crate::http::refusal::Refusal;
 
-/// A node without a response by then is silent.
+/// A node that has not responded within this time is left out of the survey.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The limit for surveys that callers have asked for.
+/// The maximum number of concurrent requests to `/admin/statuses`.
 pub(crate) const MAX_AT_ONCE: usize = 4;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The statuses of this node and of all that respond. It uses the links between nodes only: a node that is cut off
+/// The statuses of this node and of all nodes that respond. Only the links between nodes are used: a node that is cut off
 /// cannot take part in anything, even if its API can be reached.
 pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
     let peers = &node.router.peers;
@@ -50,7 +50,7 @@ pub(crate) async fn run(node: Arc<StatusContext>) {
     }
 }
 
-/// `GET /admin/statuses`: the same of all nodes that this one reaches, for a caller that cannot reach them itself.
+/// `GET /admin/statuses`: the status of every node that this one reaches, for a caller that cannot reach them itself.
 pub(crate) async fn statuses(
     State(node): State<Arc<StatusContext>>,
 ) -> Result<Json<Vec<Status>>, Refusal> {

@@ -16,12 +16,12 @@ use x509_cert::der::Decode;
 #[derive(Clone, Debug)]
 pub struct Certificate(Arc<CertifiedKey>);
 
-/// Validity period. Both are times since the Unix epoch.
+/// The validity period of a certificate, as times since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
-    /// After that.
+    /// The start of the validity.
     pub from: Duration,
-    /// Clients reject the certificate afterwards.
+    /// The end of the validity. Clients reject the certificate afterwards.
     pub until: Duration,
 }
 
@@ -36,7 +36,7 @@ pub enum CertificateError {
     /// The certificate is damaged.
     #[error("the certificate cannot be read: {0}")]
     Chain(pem::Error),
-    /// The key has another form, or is encrypted.
+    /// The key is not in PEM form, or is encrypted.
     #[error("the key file contains no unencrypted key in PEM form: {0}")]
     Key(pem::Error),
     /// Key and certificate do not match.
@@ -80,7 +80,7 @@ impl Certificate {
     }
 }
 
-/// The certificate that clients get. Clones share it.
+/// The certificate that a server currently presents to clients, which may not be set yet. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct ShownCertificate(watch::Sender<Option<Certificate>>);
 

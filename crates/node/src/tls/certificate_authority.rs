@@ -15,7 +15,7 @@ use zonemq_keys::Secret;
 use super::certificate::{Certificate, CertificateError};
 
 pub(crate) const PATH: &str = "/admin/ca";
-/// Limits the cluster's name, since a common name has at most 64 characters.
+/// The cluster's name is cut off after this many characters, since a common name has at most 64.
 const MAX_NAME_CHARACTERS: usize = 50;
 
 /// Why there is no certificate.
@@ -64,7 +64,7 @@ impl Authority {
         Ok(Certificate::from_pem(pem, pem)?)
     }
 
-    /// A certificate, followed by its private key.
+    /// Issues a certificate for these names, and returns it in PEM form, followed by its private key.
     pub(crate) fn issue_pem(
         &self,
         owner: &str,

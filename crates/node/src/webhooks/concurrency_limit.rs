@@ -1,12 +1,17 @@
-//! Limits concurrent requests to one HTTP endpoint. Like TCP's congestion control, the limit grows while responses are
-//! fast, and is halved when the server is overloaded.
+//! Limits the concurrent requests to one host of HTTP endpoints, whose capacity is unknown.
+//!
+//! The limit follows TCP's congestion control: slow start, then additive increase and multiplicative decrease (AIMD). It
+//! starts at 10, and always stays between 10 and 100. It grows only through fast responses that arrive while it is used up:
+//! by one for each such response until the first overload, and afterwards by one for each `limit` of them. An overload
+//! halves the limit, but only once for all requests that were in progress together. For example, if 80 requests time out
+//! together, the limit falls from 80 to 40, and 40 fast responses then raise it to 41.
 
 use std::time::Duration;
 
-/// Every server is expected to handle this many.
+/// The initial and the lowest limit. Every server is expected to handle this many concurrent requests.
 const MIN_LIMIT: usize = 10;
 const MAX_LIMIT: usize = 100;
-/// Slower responses do not raise the limit: the server may handle requests one by one.
+/// Only responses faster than this raise the limit. A slower one may mean that the server handles requests one by one.
 const FAST_RESPONSE: Duration = Duration::from_secs(5);
 
 /// What the outcome of a request says about the server's load.
@@ -14,11 +19,12 @@ const FAST_RESPONSE: Duration = Duration::from_secs(5);
 pub(super) enum Load {
     /// The response came after this time.
     Answered(Duration),
-    /// There was no response, or the server rejected the request.
+    /// There was no response, or its status says that the server is overloaded.
     Overloaded,
 }
 
-/// Identifies requests by the last reduction: those that began before it do not reduce the limit again.
+/// The number of times that the limit has been halved. Each request remembers the round in which it began, and can halve
+/// the limit only if that is still the current round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Round(u64);
 
@@ -26,8 +32,9 @@ pub(super) struct Round(u64);
 pub(super) struct ConcurrencyLimit {
     limit: usize,
     open: usize,
-    /// Above this, the limit grows by one for each `limit` responses; below, for each response.
+    /// The slow start threshold. Below it, each fast response raises the limit by one. From it on, `limit` responses do.
     slow_growth_from: usize,
+    /// The fast responses since the limit last changed.
     answers: usize,
     round: Round,
 }
@@ -63,10 +70,10 @@ impl ConcurrencyLimit {
         self.open -= 1;
     }
 
-    /// Adjusts the limit by a request that is still counted as open.
+    /// Adjusts the limit by the outcome of a request that began in round `begun`. Call this before [`Self::end`].
     pub(super) fn learn(&mut self, load: Load, begun: Round) {
         match load {
-            // Below the limit, fast responses say nothing about more requests.
+            // While the limit is not used up, a fast response does not show that the server could handle more.
             Load::Answered(after) if after < FAST_RESPONSE && self.free() == 0 => self.grow(),
             Load::Overloaded if begun == self.round => {
                 self.limit = (self.limit / 2).max(MIN_LIMIT);

@@ -1,4 +1,4 @@
-//! What this folder may touch.
+//! The parts of a node that the delivery to HTTP endpoints uses.
 
 use std::sync::Arc;
 
@@ -19,6 +19,6 @@ pub(crate) struct WebhookContext {
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) signer: Arc<Signer>,
-    /// Messages that neither their endpoint nor a dead-letter queue has taken.
+    /// The metric of messages that were delivered neither to their endpoint nor to a dead-letter queue.
     pub(crate) dropped_messages: Counter,
 }

@@ -1,19 +1,23 @@
-//! Decides when an endpoint counts as dead, so that its old messages are given up without further attempts.
+//! Decides when an HTTP endpoint counts as dead, so that its old messages are given up without further attempts.
+//!
+//! An endpoint is dead once its calls have failed for an hour without a success. The hour is the sum of the gaps between
+//! failed calls, of which each counts for at most ten minutes. So two failures that are a day apart count as ten minutes,
+//! while a failure every five minutes makes the endpoint dead after an hour.
 
 use zonemq_queue::time::Millis;
 
-/// SNS retries a message for an hour at most.
+/// How long an endpoint must fail to count as dead. SNS retries a message for an hour at most.
 const HOUR_MILLIS: u64 = 3_600_000;
-/// No more than this counts of the time between two failures. In the rest, the endpoint was not called: there were no
-/// messages, or the cluster was down.
+/// The most that the time between two failures counts for. A longer gap means that the endpoint was not called, because
+/// there were no messages or the cluster was down.
 const LONGEST_GAP_MILLIS: u64 = HOUR_MILLIS / 6;
 
-/// A point in queue time.
+/// A point in queue time (the replicated clock of the state machine), which is the sum of both fields.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Moment {
-    /// The time of the leader.
+    /// The leader's clock, with which it stamps log entries.
     pub(super) stamp: Millis,
-    /// By how much a test has advanced the clock.
+    /// The total by which tests have advanced the clock with `/admin/clock/advance`.
     pub(super) advanced_millis: u64,
 }
 
@@ -31,13 +35,13 @@ impl Failures {
         (self.last_call, self.failing_millis) = (Some(now), None);
     }
 
-    /// Counts a failed call, with the pause before it.
+    /// Records a failed call that ran from `began` to `now`, and adds the time since the previous failure.
     ///
-    /// Time by which a test advances the clock counts only while a call hangs. Otherwise the test jumps to the next retry,
-    /// and the endpoint is not called meanwhile.
+    /// Time by which a test advances the clock counts only while a call hangs without a response. Any other advance just
+    /// skips to the next retry, and the endpoint is not called meanwhile.
     pub(super) fn failed(&mut self, began: Moment, now: Moment, has_response: bool) {
         let last = self.last_call.replace(now);
-        // A concurrent call may have succeeded after this one began.
+        // Count from the previous failure, or from the start of this call, or from a concurrent success after that start.
         let since = last.filter(|it| self.failing_millis.is_some() || it.stamp > began.stamp);
         let since = since.unwrap_or(began);
         let uncounted_from = began.advanced_millis.max(since.advanced_millis);
@@ -50,7 +54,7 @@ impl Failures {
         *self.failing_millis.get_or_insert(0) += gap.min(LONGEST_GAP_MILLIS) + hanging;
     }
 
-    /// If the endpoint is dead: messages that were sent by this time were an hour old at its last failure.
+    /// If the endpoint is dead, returns the time one hour before its last failure. Messages sent up to then are overdue.
     pub(super) fn overdue_until(&self) -> Option<Millis> {
         let last = self
             .last_call

@@ -1,15 +1,16 @@
-//! The messages of a subscription whose last attempt has failed, and which are not deleted yet. They return after each
-//! visibility timeout while the dead-letter queue is full, and must not be posted again. Only the leader knows them.
+//! Remembers the messages of a subscription whose last delivery attempt has failed, but which are not deleted yet. While
+//! the dead-letter queue is full, such messages become visible again after each visibility timeout, and must not be posted
+//! again. The set is only in the leader's memory.
 
 use std::collections::BTreeSet;
 
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::time::Millis;
 
-/// No queue keeps a message for longer.
+/// The longest retention period of a queue: 14 days.
 const MAX_RETENTION_MILLIS: u64 = 14 * 24 * 60 * 60 * 1000;
 
-/// Messages by the time at which they were sent.
+/// The messages that were given up, ordered by the time at which they were sent.
 #[derive(Debug, Default)]
 pub(super) struct GivenUp(BTreeSet<(Millis, MessageId)>);
 
@@ -18,7 +19,7 @@ impl GivenUp {
         self.0.contains(&(sent_at, id))
     }
 
-    /// Also forgets messages that have expired.
+    /// Adds a message, and forgets those that are so much older that they must have expired.
     pub(super) fn insert(&mut self, sent_at: Millis, id: MessageId) {
         let has_expired = |(older, _): &(Millis, _)| older.0 + MAX_RETENTION_MILLIS < sent_at.0;
         while self.0.first().is_some_and(has_expired) {

@@ -1,5 +1,6 @@
-//! Hosts of subscribed HTTP endpoints. Subscriptions of one host share its connections and its limit of concurrent
-//! requests.
+//! The hosts of subscribed HTTP endpoints. All subscriptions of one host share a pool of idle connections and an adaptive
+//! [`ConcurrencyLimit`]. A second limit covers all hosts together, and protects the node's file descriptors. A host without
+//! a request in progress may exceed that second limit by one, so slow hosts cannot starve the others.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -20,17 +21,17 @@ use super::tls::Tls;
 use crate::http::client::Connection;
 use crate::tls::authorities::Authorities;
 
-/// Limit for all hosts together, if the process may open any number of files.
+/// The upper bound of the limit for concurrent requests to all hosts together.
 const MAX_REQUESTS: usize = 1_000;
 const MIN_REQUESTS: usize = 10;
-/// The share of open files for these requests, besides the shares of clients and peers.
+/// Requests to endpoints may use the limit of open files divided by this. Clients and peers have their own shares.
 const OPEN_FILES_DIVISOR: usize = 16;
-/// How long idle connections are kept. Servers keep theirs for 5 s and more.
+/// How long an idle connection is kept. Servers usually close theirs after 5 s or more.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same while other requests are in progress: a server that accepts one connection at a time would wait for this
-/// one.
+/// How long an idle connection is kept while other requests to the host are in progress. A server that handles one
+/// connection at a time would not serve those until this one is closed.
 const BUSY_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
-/// Response bodies are ignored: after a longer or slower one the connection is closed.
+/// Response bodies are read only so that the connection can be reused. After a longer or slower one, it is closed.
 const MAX_BODY_BYTES: usize = 64 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -40,7 +41,7 @@ pub(super) struct Hosts {
     tls: Arc<Tls>,
 }
 
-/// Requests in progress to all hosts.
+/// The number of requests in progress to all hosts together, and its limit.
 #[derive(Debug)]
 struct Open {
     requests: Mutex<usize>,
@@ -60,6 +61,7 @@ impl Hosts {
         }
     }
 
+    /// The shared state of the host in `url`, which is created on first use.
     pub(super) fn of(&self, url: &str) -> Arc<Host> {
         let origin = EndpointUrl::parse(url).map(|EndpointUrl { scheme, host, port }| {
             format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase())
@@ -92,12 +94,12 @@ impl Hosts {
     }
 }
 
-/// One host: scheme, name and port.
+/// The state that all endpoints with the same scheme, host name and port share.
 pub(super) struct Host {
     limit: Mutex<ConcurrencyLimit>,
     /// Notified when a request has ended.
     ended: Notify,
-    /// Subscriptions of this host wait for permits in order.
+    /// A fair lock, which makes the subscriptions of this host wait for permits in order.
     line: tokio::sync::Mutex<()>,
     idle: Mutex<Vec<IdleConnection>>,
     open: Arc<Open>,
@@ -110,7 +112,7 @@ struct IdleConnection {
     since: Instant,
 }
 
-/// Permission for one request.
+/// The permission for one request to a host. Dropping it frees the slot.
 pub(super) struct Permit {
     host: Arc<Host>,
     begun: Round,
@@ -140,7 +142,7 @@ impl Host {
             if !permits.is_empty() {
                 return permits;
             }
-            // This happens: a host without requests in progress always gets a permit.
+            // A request is in progress and will end: a host without any always gets a permit.
             self.ended.notified().await;
         }
     }
@@ -149,7 +151,7 @@ impl Host {
         let mut limit = self.limit.lock();
         let mut open = self.open.requests.lock();
         let left = self.open.most.saturating_sub(*open);
-        // Independent of other slow hosts.
+        // An idle host gets one permit even if slow hosts have used up the common limit.
         let left = left.max(usize::from(limit.is_idle()));
         let count = wanted.min(limit.free()).min(left);
         *open += count;
@@ -174,7 +176,7 @@ impl Host {
             let answered = self
                 .post_on(idle_connection, server.clone(), request.clone())
                 .await;
-            // The server may have closed it just now, which is no failure of the request.
+            // After an error, retry on a new connection: the server may have closed the idle one just now.
             if answered.is_ok() {
                 return answered;
             }
@@ -219,7 +221,7 @@ impl Host {
         }
     }
 
-    /// After a request: closes its connection shortly afterwards, if other requests are in progress and none uses it.
+    /// Called after a request. Waits for [`BUSY_IDLE_TIMEOUT`], and closes the connections that have been idle too long.
     pub(super) async fn close_idle_soon(&self) {
         sleep(BUSY_IDLE_TIMEOUT).await;
         self.close_unused();

@@ -1,5 +1,6 @@
 //! Resolves the URL of an HTTP endpoint, and checks whether this node may connect to it. Subscribers choose the URL, and
-//! could otherwise make the node send requests to any address that it reaches.
+//! could otherwise make the node send requests to any address that it reaches (server-side request forgery). Only loopback
+//! addresses and the networks of `--webhooks-to` are allowed, except for the cluster's own ports on loopback.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -36,9 +37,9 @@ pub(super) enum AddressError {
 /// A server to which this node may connect.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
-    /// The resolved and checked address: the name is not resolved again.
+    /// The resolved and checked address. Connections use it directly, so a later DNS answer cannot bypass the check.
     address: Address,
-    /// The name in its certificate, if it uses TLS.
+    /// The name that the server's certificate must have, if the URL uses TLS.
     tls_name: Option<ServerName<'static>>,
     uri: Uri,
 }
@@ -74,7 +75,7 @@ impl Server {
         let tls_name = match scheme {
             Scheme::Http => None,
             Scheme::Https => {
-                // Without the brackets of IPv6 addresses in URLs.
+                // An IPv6 address has brackets in a URL, but not in a certificate.
                 let name = host.trim_matches(['[', ']']).to_owned();
                 Some(ServerName::try_from(name).map_err(|_| no_url())?)
             }
@@ -95,8 +96,8 @@ impl Server {
         }
     }
 
-    /// The address of this node as the server can reach it, if they are on different machines. A container's host often
-    /// cannot reach it, and has the published port instead.
+    /// The address at which this server can reach the node's API, if the server is on another machine. Returns `None` if
+    /// the server seems to be the host of the node's container, which often can use only the published port.
     pub(super) fn address_of_node(&self, node: &WebhookContext) -> Option<SocketAddr> {
         let (Host::Ip(ip), listens_at) = (&self.address.host, node.config.api) else {
             return None;
@@ -107,7 +108,7 @@ impl Server {
             .source_address(SocketAddr::new(*ip, self.address.port))?;
         let is_served = listens_at.ip() == own
             || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
-        // The usual addresses of the host: the gateway of a bridge, and those of Docker Desktop and of slirp4netns.
+        // The usual addresses of a container's host: the gateway of a bridge, and those of Docker Desktop and slirp4netns.
         let is_host = matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [.., 1] | [192, 168, 65, _] | [10, 0, 2, 2]));
         (is_served && !is_host && own != *ip && !own.is_loopback())
             .then(|| SocketAddr::new(own, listens_at.port()))
@@ -136,7 +137,7 @@ impl Server {
         Ok(Box::new(stream))
     }
 
-    /// The request with path, host and credentials of the URL.
+    /// Sets the path, the `Host` header and the credentials of the endpoint's URL on a request.
     pub(super) fn addressed(&self, request: Request<Bytes>) -> Request<Full<Bytes>> {
         let (mut head, body) = request.into_parts();
         let path = self.uri.path_and_query().cloned();
@@ -161,7 +162,8 @@ impl Server {
     }
 }
 
-/// `user:password` for basic authentication, from the part of a URL before its `@`. A `%` that begins no escape stays.
+/// Percent-decodes the part of a URL before its `@` into `user:password` for basic authentication. A `%` that begins no
+/// valid escape is kept.
 fn credentials(user_info: &str) -> Vec<u8> {
     let mut parts = user_info.split('%');
     let mut decoded = Vec::from(parts.next().unwrap_or_default());

@@ -38,26 +38,27 @@ use crate::leader::service::LeaderService;
 use crate::mistakes::Mistake;
 use crate::routing::router::Unavailable;
 
-/// Timeout for a response, as in SNS.
+/// How long an endpoint may take to respond, as in SNS.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Longer than the timeout, so that no other leader delivers the same message meanwhile.
+/// The visibility timeout of a message that is being delivered. It is longer than [`RESPONSE_TIMEOUT`], so that the message
+/// is not delivered a second time meanwhile, even by another leader.
 const DELIVERY_VISIBILITY: Seconds = Seconds(60);
 const MAX_WAIT: Seconds = Seconds(20);
-/// For one receive.
+/// The maximum number of messages that one receive takes from the subscription's queue.
 const MAX_MESSAGES: usize = 10;
-/// After the cluster was unavailable.
+/// The pause before the worker tries again after one of its commands has failed.
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Worker {
     node: Arc<WebhookContext>,
-    /// The group of the topic, which also holds the queue of this subscription.
+    /// The service of the topic's Raft group, which also holds the hidden queue of this subscription.
     service: Arc<LeaderService>,
     topic: Arc<TopicKey>,
     subscription: SubscriptionId,
     links: Links,
-    /// Takes the place of `links` if the endpoint could not follow them.
+    /// The links that are used instead of `links` if those would not lead the endpoint to this node (see `links.rs`).
     reachable_links: OnceCell<Links>,
-    /// Why the last call has failed.
+    /// Why the last delivery has failed, for the log line about a dropped message.
     last_refusal: Mutex<String>,
     host: Arc<Host>,
     failures: Mutex<Failures>,
@@ -81,9 +82,9 @@ struct Refusal {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RefusalKind {
-    /// Retry, with fewer concurrent requests.
+    /// The server is overloaded or does not respond. The message is retried, and the concurrency limit is reduced.
     Overloaded,
-    /// Retry.
+    /// A temporary failure. The message is retried.
     ForNow,
     /// The server rejects the message permanently.
     ForGood,
@@ -133,10 +134,11 @@ impl Worker {
         state.topics().get(&self.topic)?.delivery_policy()
     }
 
-    /// Ends when the subscription needs no more work.
+    /// Delivers messages until the subscription is deleted or the node stops. For an unconfirmed subscription, only asks
+    /// for the confirmation.
     pub(super) async fn run(self) {
         let worker = Arc::new(self);
-        // These tasks end with the worker.
+        // The deliveries are aborted when the worker is dropped.
         let mut deliveries = JoinSet::new();
         let mut next = Instant::now();
         while !*worker.node.router.stopping.borrow() {
@@ -152,7 +154,7 @@ impl Worker {
                 continue;
             };
             next = Instant::now() + settings.policy.pause_after(received.len());
-            // Read again, so that changes that preceded these messages apply.
+            // Read the settings again, so that changes which preceded these messages apply to them.
             let Some(settings) = worker.settings().map(Arc::new) else {
                 return;
             };
@@ -182,7 +184,7 @@ impl Worker {
         })
     }
 
-    /// A new subscription of the same server sends another request.
+    /// Sends the endpoint a `SubscriptionConfirmation`. If it subscribes again, a new worker sends another one.
     async fn ask_to_confirm(&self, settings: &DeliverySettings) {
         let (id, now) = self.stamp();
         let (topic, token) = (&self.topic, settings.server.token);
@@ -193,7 +195,7 @@ impl Worker {
             .await;
     }
 
-    /// Informs a server once that its subscription has ended. The current leader does.
+    /// Sends the endpoint an `UnsubscribeConfirmation`, which says that its subscription has ended.
     pub(super) async fn notify_end(self, ended: Subscriber) {
         let Some(server) = &ended.http_endpoint else {
             return;
@@ -210,14 +212,14 @@ impl Worker {
         self.notify(server, &policy, confirmation, what).await;
     }
 
-    /// Id and time of a message that is not in the log.
+    /// Creates the id and the timestamp of a confirmation message, which is not stored in the log.
     fn stamp(&self) -> (MessageId, Millis) {
         let world = &self.node.world;
         let id = MessageId(world.random().next_u128());
         (id, Millis(world.clock().now_millis()))
     }
 
-    /// Retries as the policy says, until the server accepts it.
+    /// Posts a confirmation message, and retries as the delivery policy says. `what` describes a failure for the log.
     async fn notify(
         &self,
         server: &HttpEndpoint,
@@ -260,7 +262,8 @@ impl Worker {
         Ok(reply.ok())
     }
 
-    /// The next messages, once there are some and the server can take them; none if the node stops.
+    /// Receives the next messages, each with a permit for its request, once there are some and the host can take them. The
+    /// result may be empty, for example if the node stops.
     async fn next_messages(
         &self,
         settings: &DeliverySettings,
@@ -296,7 +299,7 @@ impl Worker {
         }
     }
 
-    /// Waits without a log entry or a permit.
+    /// Waits until the queue may have a visible message. This writes no log entry, and holds no permit.
     async fn wait_for_messages(&self, queue: &QueueKey) {
         loop {
             let receiver = WaitingReceiver {
@@ -308,7 +311,7 @@ impl Worker {
             match self.service.serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
                 Ok(_) => {}
-                // This worker ends soon.
+                // This node no longer serves as the leader, so the worker will be stopped soon.
                 Err(_) => sleep(PAUSE).await,
             }
         }
@@ -354,7 +357,7 @@ impl Worker {
             if let (None, Some((chaos, again))) = (&refusal, chaos)
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
             {
-                // The message is delivered, whatever the endpoint says now.
+                // Chaos delivers the message a second time. It counts as delivered whatever the response is.
                 let refusal = Box::pin(self.post(server, again)).await.err();
                 if refusal.is_none_or(|it| it.is_response) {
                     chaos.webhook_answered_again();
@@ -366,7 +369,7 @@ impl Worker {
             } else {
                 Load::Answered(took)
             });
-            // The next message need not wait for the delete.
+            // Release the permit now, so that the next message need not wait for the delete.
             drop(permit);
             if let Some(Refusal { why, kind, .. }) = refusal {
                 self.log_failure(server, "did not take a message", &why);

@@ -22,10 +22,11 @@ use crate::leader::service::LeaderService;
 /// Pause between checks for new subscriptions.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// By subscription and confirmation state: each new subscription of a server needs a new confirmation.
+/// The running worker of each subscription, with the confirmation state for which it was started. When that state changes,
+/// the worker is replaced.
 type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>;
 
-/// Runs until the cluster's own group ends.
+/// Starts and stops workers while this node leads any group. Runs until the cluster's own Raft group has stopped.
 pub(crate) async fn run(node: Arc<WebhookContext>) {
     let (mut leadership, mut news) = (
         node.groups.cluster().leadership(),
@@ -34,7 +35,7 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
     let tls = Arc::new(Tls::default());
     loop {
         let hosts = Hosts::new(node.config.open_files, tls.clone());
-        // Workers end when this is dropped.
+        // The workers are aborted when this set is dropped.
         let mut tasks = JoinSet::new();
         let mut workers = Workers::new();
         while led(&node).next().is_some() {
@@ -43,7 +44,7 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
             if let Ok(false) = timeout(PAUSE, any_change(&mut leadership, &mut news)).await {
                 return;
             }
-            // Finished workers.
+            // Remove the workers that have finished.
             while tasks.try_join_next().is_some() {}
         }
         drop((tasks, hosts));
@@ -71,7 +72,8 @@ async fn any_change(
     }
 }
 
-/// Whether a URL belongs to the original of this cluster. A node without the cluster's own data cannot tell yet.
+/// Whether deliveries to a URL are paused, because this cluster was restored from a backup and the endpoint belongs to the
+/// original. Also true while this node has applied no entry of the cluster's own group, and cannot tell.
 fn is_paused(node: &WebhookContext, url: &str) -> bool {
     let cluster = node.groups.cluster();
     cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))

@@ -1,4 +1,8 @@
-//! What chaos has done to each queue and message. Each decision depends only on that, and never on time or chance.
+//! The ledger of chaos: what it has done to each queue and message, and how the clients have reacted.
+//!
+//! Every decision depends only on this record, never on time or random numbers, so a test meets the same faults in each
+//! run. Failures are rationed, so that a correct client always gets through. A failure that the client never repeats
+//! becomes a [`Finding`] in the report.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -8,17 +12,19 @@ use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
 use zonemq_queue::message::ReceivedMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 
-/// Chaos leaves further queues and topics alone.
+/// The maximum number of queues and topics in the ledger. No requests or entries of further ones are failed.
 const MAX_TARGETS: usize = 10_000;
-/// No further entry of a queue or topic fails while so many have not been sent again.
+/// No further batch entry of a queue or topic is failed while this many have not been sent again.
 const MAX_FAILED_ENTRIES: usize = 1_000;
-/// A client may repeat a failed entry with another body, and must then succeed. So this many batches pass after it.
+/// After a failed entry, up to this many batches pass unharmed. A client may repeat the entry with another body, which the
+/// ledger cannot recognize, and that retry must succeed.
 const SPARED_BATCHES: u8 = 5;
-/// The same if an earlier entry is missing too: other senders may have used up the batches before the retry.
+/// Replaces [`SPARED_BATCHES`] if an earlier failed entry has not been repeated either: other senders may have used up the
+/// spared batches before the retry.
 const MORE_SPARED_BATCHES: u8 = 20;
-/// Older deliveries are forgotten, so their deletes take effect.
+/// The maximum number of deliveries that are remembered. The delete of a forgotten one takes effect normally.
 const MAX_DELIVERIES: usize = 100_000;
-/// A rejected batch is compared with the latest duplicates.
+/// The number of recent duplicates that are remembered, to be searched for in a rejected batch.
 const MAX_DUPLICATES: usize = 1_000;
 
 /// A queue or a topic. It has no region, because a request may leave that open.
@@ -33,10 +39,10 @@ pub(crate) struct Target {
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) target: Target,
-    /// The same for a single operation and its batch.
+    /// The name of the command, which a single operation shares with its batch variant.
     pub(crate) command: &'static str,
     pub(crate) operation: &'static str,
-    /// The [`fingerprint`] of each message that it sends.
+    /// The [`fingerprint`] of each message body that the request sends.
     pub(crate) bodies: Vec<u64>,
 }
 
@@ -69,7 +75,7 @@ pub(crate) fn fingerprint(body: &[u8]) -> u64 {
 #[derive(Debug)]
 struct FailedRequest {
     example: Example,
-    /// Its first message, if it sends any.
+    /// The fingerprint of the request's first message, if it sends any.
     body: Option<u64>,
     is_repeated: bool,
 }
@@ -78,19 +84,20 @@ struct FailedRequest {
 #[derive(Debug, Default)]
 struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
-    /// The bodies of failed entries that have not been sent again.
+    /// The fingerprints of the failed entries that have not been sent again.
     failed_entries: BTreeSet<u64>,
-    /// These do not fail a second time: nothing tells a retry from the equal body of another sender.
+    /// The fingerprints of failed entries that were sent again. These never fail a second time, because a retry cannot be
+    /// told from another sender's equal body.
     repeated_entries: BTreeSet<u64>,
     first_failed_entry: Option<Example>,
-    /// The batches that still pass, unless all failed entries are sent again before.
+    /// How many more batches pass unharmed, unless all failed entries are sent again before.
     spared_batches: u8,
     has_made_room: bool,
     was_poll_emptied: bool,
 }
 
 impl Traffic {
-    /// What has not been repeated until now.
+    /// The findings about failed requests and entries that no client has repeated so far.
     fn findings(&self) -> impl Iterator<Item = Finding> {
         let requests = self
             .failed_requests
@@ -98,7 +105,7 @@ impl Traffic {
             .filter(|failed| !failed.is_repeated)
             .map(|failed| Finding {
                 kind: FindingKind::RequestNotRepeated,
-                // A client may have told its caller, used another queue, or been stopped.
+                // Not a proven mistake: the client may have told its caller, used another queue, or been stopped.
                 is_proven: false,
                 count: 1,
                 first: failed.example.clone(),
@@ -109,7 +116,7 @@ impl Traffic {
             .filter(|_| !self.failed_entries.is_empty())
             .map(|first| Finding {
                 kind: FindingKind::EntryNotRepeated,
-                // A library may have told its caller instead.
+                // Not a proven mistake: a library may have told its caller instead.
                 is_proven: false,
                 count: self.failed_entries.len() as u64,
                 first: first.clone(),
@@ -118,24 +125,24 @@ impl Traffic {
     }
 }
 
-/// A first delivery that has not been delivered again.
+/// A message that has been delivered exactly once so far.
 #[derive(Debug)]
 struct Delivery {
     id: MessageId,
     was_returned: bool,
 }
 
-/// The memory of chaos on one node.
+/// The record of everything that chaos has done on one node.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// Without the findings about queues and topics that still exist.
+    /// The counts and findings so far. The findings about existing queues and topics are added when it is read.
     report: Report,
     targets: BTreeMap<Target, Traffic>,
     deliveries: BTreeMap<(QueueId, MessageKey), Delivery>,
-    /// The receipt handles of both copies.
+    /// The recent duplicates, each with the receipt handles of the original and of the copy.
     duplicates: VecDeque<([ReceiptHandle; 2], Example)>,
-    /// Duplicates whose batch was rejected, until the client repeats it in another way. The flag says that no later
-    /// delivery has been handled either.
+    /// Duplicates whose batch was rejected, until the client uses their handle in a valid request. The flag says that the
+    /// mistake is proven, because no later delivery of the message has been handled either.
     rejected: BTreeMap<(QueueId, MessageKey), (Example, bool)>,
     /// Messages that chaos itself has received once, and released.
     held: BTreeSet<(QueueId, MessageKey)>,
@@ -191,7 +198,8 @@ impl Ledger {
         has_failed
     }
 
-    /// Fails the first request of its kind, because SDKs pause before each retry. Returns whether it has.
+    /// Decides whether a request gets a server error, and records that. Only the first request of each command for a queue
+    /// or topic fails, because SDKs pause before each retry.
     pub(crate) fn fail_request(&mut self, request: &Request) -> bool {
         let traffic = self.traffic(&request.target);
         let Some(traffic) = traffic.filter(|it| !it.failed_requests.contains_key(request.command))
@@ -208,7 +216,7 @@ impl Ledger {
         true
     }
 
-    /// Chooses the last entry of a batch to fail, unless the batch is spared. Returns whether it has.
+    /// Decides whether the last entry of a batch fails, and records that. It does unless the batch is spared.
     pub(crate) fn fail_last_entry(&mut self, request: &Request) -> bool {
         let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) else {
             return false;
@@ -229,7 +237,8 @@ impl Ledger {
         true
     }
 
-    /// Notes whether the client was told of that entry. It is not if the whole batch has failed.
+    /// Records whether the client was told of the entry that [`Self::fail_last_entry`] chose. It was not if the whole batch
+    /// failed.
     pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_told: bool) {
         if was_told {
             self.acted(request.failing_entries(), request.example(None));
@@ -240,13 +249,13 @@ impl Ledger {
         }
     }
 
-    /// Whether a full response gives up a message for a copy. Only the first one of a queue does.
+    /// Decides whether a full response gives up a message to make room for a duplicate. That happens once for each queue.
     pub(crate) fn makes_room(&mut self, request: &Request) -> bool {
         let traffic = self.traffic(&request.target);
         traffic.is_some_and(|traffic| !std::mem::replace(&mut traffic.has_made_room, true))
     }
 
-    /// Notes a receive that no client has seen.
+    /// Records that chaos has received a message and released it, without any client seeing it.
     pub(crate) fn hold(&mut self, handle: &ReceiptHandle) {
         self.held.insert((handle.queue, handle.message));
         if self.held.len() > MAX_DELIVERIES {
@@ -254,7 +263,7 @@ impl Ledger {
         }
     }
 
-    /// Leaves such a receive out of the count that the client sees.
+    /// Subtracts a receive that [`Self::hold`] has recorded from the receive count that the client sees.
     pub(crate) fn hide_own_receive(&self, message: &mut ReceivedMessage) {
         let key = (message.receipt_handle.queue, message.receipt_handle.message);
         if self.held.contains(&key) && message.receive_count > 1 {
@@ -266,7 +275,7 @@ impl Ledger {
         self.report.requests += 1;
     }
 
-    /// Empties every second short poll that would get messages, beginning with the first. Returns whether it has.
+    /// Decides whether a short poll that would get messages returns none. Every second one does, beginning with the first.
     pub(crate) fn empty_poll(&mut self, request: &Request) -> bool {
         let is_emptied = self.traffic(&request.target).is_some_and(|traffic| {
             traffic.was_poll_emptied = !traffic.was_poll_emptied;
@@ -300,7 +309,8 @@ impl Ledger {
         }
     }
 
-    /// Decides about a delete. Returns the message if it is to return instead, which each one does at most once.
+    /// Decides about a client's delete. Returns the message's id if it is to be redelivered instead, which happens at most
+    /// once for each message, and only if `may_return` is set.
     pub(crate) fn deleted(
         &mut self,
         handle: &ReceiptHandle,
@@ -332,8 +342,8 @@ impl Ledger {
         self.acted(Behaviour::Duplicate, example);
     }
 
-    /// Notes a batch whose ids are not distinct. Only one with both copies of a duplicate proves anything: a test may
-    /// send such a batch on purpose.
+    /// Records a batch that was rejected because its entry ids are not distinct. It counts as a mistake only if `request`
+    /// contains both handles of a duplicate, since a test may send such a batch on purpose.
     pub(crate) fn rejected_batch(&mut self, operation: &str, request: &str) {
         let mut duplicates = self.duplicates.iter();
         let is_named = |handle: &ReceiptHandle| request.contains(&handle.to_string());
@@ -360,7 +370,7 @@ impl Ledger {
         }
     }
 
-    /// Closes the books of deleted queues and topics: one with the same name begins anew.
+    /// Forgets deleted queues and topics, and keeps their findings in the report. A new one of the same name starts afresh.
     pub(crate) fn forget(&mut self, is_deleted: impl Fn(&Target) -> bool) {
         for (_, traffic) in self.targets.extract_if(.., |target, _| is_deleted(target)) {
             traffic

@@ -1,8 +1,8 @@
-//! Chaos: does what SQS and SNS are allowed to do, to show which assumptions a client makes.
+//! Chaos: does what SQS and SNS are allowed to do but rarely do, to show which wrong assumptions a client makes.
 //!
-//! It changes commands and replies at the edge (`api/chaos.rs`), so it covers both protocols, and the replicated state
-//! knows nothing of it. A queue or topic has at most one behaviour, which acts at every chance. Its only state is in
-//! the memory of this node (`ledger`). Several nodes may each act once, which AWS may as well.
+//! Chaos changes commands and replies in front of the router (`api/chaos.rs`), so it covers both wire protocols, and the
+//! replicated state knows nothing of it. A queue or topic has at most one behaviour at a time. The only state is the
+//! `ledger` in this node's memory. So each node of a cluster may cause a one-time fault once, which AWS may do as well.
 
 pub(crate) mod ledger;
 
@@ -14,13 +14,13 @@ use zonemq_queue::ids::MessageId;
 use self::ledger::Ledger;
 use zonemq_faults::chaos::{Behaviour, Example, Report};
 
-/// Chaos on a node that allows it.
+/// The active behaviours and the ledger of a node that allows chaos.
 #[derive(Debug, Default)]
 pub(crate) struct Chaos(Mutex<State>);
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
-    /// The behaviours that are on, each for the queue and topic of a name, or for all.
+    /// The active behaviours, each with the name of the queue or topic that it affects, or `None` for all.
     active: Vec<(Behaviour, Option<String>)>,
     pub(crate) ledger: Ledger,
 }
@@ -35,7 +35,6 @@ impl State {
 }
 
 impl Chaos {
-    // Each critical section leaves the state consistent.
     pub(crate) fn locked(&self) -> MutexGuard<'_, State> {
         self.0.lock()
     }
@@ -56,7 +55,7 @@ impl Chaos {
         self.locked().ledger.forget(|_| true);
     }
 
-    /// Notes a call whose request shows a mistake that its command does not.
+    /// Shows chaos a decoded call. A batch with repeated entry ids is recorded here, since its command does not show that.
     pub(crate) fn decoded(&self, call: &zonemq_sqs::Call, request: &Request<Bytes>) {
         if call.repeats_entry_ids() {
             let text = format!(
@@ -70,7 +69,7 @@ impl Chaos {
         }
     }
 
-    /// Whether an HTTP endpoint that has just accepted a message of this topic is called again.
+    /// Decides whether an HTTP endpoint that has just accepted a message of this topic gets it a second time.
     pub(crate) fn repeats_webhook(&self, topic: &str, message: MessageId) -> bool {
         let mut state = self.locked();
         state.ledger.counts(Behaviour::DuplicateWebhook).chances += 1;
@@ -86,7 +85,7 @@ impl Chaos {
         repeats
     }
 
-    /// Notes that the second call has reached its endpoint.
+    /// Records that the endpoint has responded to the second delivery.
     pub(crate) fn webhook_answered_again(&self) {
         self.locked()
             .ledger

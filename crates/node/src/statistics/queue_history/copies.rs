@@ -1,7 +1,8 @@
-//! Copies of what other replicas have recorded while they led, so that the history outlasts any one of them.
+//! Copies of what other replicas have recorded while they led, so that the history of queues outlasts any one of them.
 //!
-//! The records of a run are numbered, and only that run writes them. So any replica can pass on what it has, and the
-//! receiver only appends.
+//! This is anti-entropy with a version vector. A run is one replica's time from its start to its stop. Its records are
+//! numbered, and only that run writes them, so any replica can pass on what it has, and the receiver only appends. An
+//! [`Offer`] names the last record that its sender has of each run, and carries some records that the receiver lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +13,19 @@ use zonemq_queue::time::Millis;
 use super::step::{Holds, Point, Step};
 use super::{Copies, History, Known, MAX_POINTS, MAX_RECORDS, QueueHistory, STEP_MILLIS};
 
-/// An offer takes no further step once it has so many points.
+/// No further step is added to an offer once it has this many points.
 const OFFER_POINTS: usize = 5_000;
-/// With more queues, a single step could hold up the heartbeats on its link, so nothing is offered.
+/// A history with more queues is not offered, because a single step could hold up the heartbeats on its link.
 const MAX_QUEUES: usize = 20_000;
-/// Each start of a replica begins a run.
+/// The maximum number of runs that are kept. Each start of a replica begins one.
 const MAX_RUNS: usize = 256;
-/// Copies are merged into minutes early, so that they rarely add much to the memory of the own history.
+/// From this many points on, copies are merged into minutes, so that they rarely add much to the memory of the history.
 const UNMERGED_POINTS: usize = MAX_POINTS / 8;
 
-/// What a replica has, and some of what the other one lacks.
+/// One message of the exchange: which records the sender has, and some that the receiver lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Offer {
-    /// The number of the last record of each run.
+    /// The number of the sender's last record of each run, by the run's id.
     has: BTreeMap<u64, u64>,
     part: Option<Part>,
 }
@@ -35,20 +36,21 @@ impl Offer {
     }
 }
 
-/// The next steps of a run in which it led.
+/// The next steps of one run. Only steps in which that replica led are included.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Part {
     run: u64,
-    /// The last record that the receiver has; 0 if none.
+    /// The number of the last record that the receiver has of this run; 0 if none.
     after: u64,
-    /// Present if later records were dropped already. The part then replaces the receiver's copy.
+    /// The number and time of the last dropped record, if that is later than `after`. The part then replaces the receiver's
+    /// copy.
     cut: Option<(u64, Millis)>,
     queues: Vec<(u32, QueueKey)>,
     steps: Vec<Step>,
 }
 
 impl QueueHistory {
-    /// Takes the offer of another replica, if it has made one yet, and returns the next one for it.
+    /// Stores the records in another replica's offer, and returns the next offer for it. Pass `None` to begin an exchange.
     pub(crate) fn exchange(&self, theirs: Option<Offer>) -> Offer {
         let all = &mut *self.0.lock();
         let part = theirs.and_then(|Offer { has, part }| {
@@ -87,7 +89,7 @@ impl History {
                 },
             )
         };
-        // A step has only what has changed, so it takes over the changes of those that are left out.
+        // A step has only the queues that have changed, so it must take over the changes of the steps that are left out.
         let before = cut.iter().flat_map(|_| &self.before);
         let mut changed: BTreeMap<u32, Point> =
             before.map(|(number, it)| unmoved(*number, *it)).collect();
@@ -131,7 +133,7 @@ impl Copies {
 
     fn append(&mut self, part: Part) {
         let copy = self.0.entry(part.run).or_default();
-        // Another replica was faster.
+        // The part does not continue this copy, because another replica has extended it meanwhile.
         if copy.last().map_or(0, |(number, _)| number) != part.after {
             return;
         }
@@ -174,7 +176,7 @@ impl Copies {
         self.0.values().map(|it| it.points).sum()
     }
 
-    /// Drops what is an hour older than the last own record, and the queues that were deleted by then.
+    /// Drops the records that are an hour older than this replica's last one, and the queues that were deleted by then.
     pub(super) fn expire(&mut self, own: &History) {
         let Some(now) = own.steps.back() else { return };
         let is_old = |at: Millis| now.at.millis_since(at) >= STEP_MILLIS * u64::from(MAX_RECORDS);

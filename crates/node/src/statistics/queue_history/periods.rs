@@ -38,7 +38,8 @@ impl QueueHistory {
 }
 
 impl History {
-    /// By their start. `exists` says whether the queue did at a step.
+    /// Sums up a queue's steps in periods of `seconds`, by their start in seconds. `exists` says whether the queue existed
+    /// at a step. Periods that were only partly kept are left out.
     pub(super) fn periods(
         &self,
         queue: &QueueKey,
@@ -75,7 +76,7 @@ impl History {
                 });
                 period.duplicates += u64::from(point.duplicates);
             }
-            // A replica without a leader may be behind.
+            // Prefer the depth from a step with a leader, since a replica without one may be behind.
             if step.standing.has_leader || !had_leader {
                 let since = Some(u64::from(holds.waiting_since)).filter(|at| *at > 0);
                 let age = since.map_or(0, |at| (step.queue_time.0 / 1000).saturating_sub(at));
@@ -96,7 +97,7 @@ impl History {
                 period_of(step.first_at, seconds),
                 period_of(step.at, seconds),
             );
-            // It is unknown in which of these periods the messages of a merged step have passed.
+            // A merged step that spans several periods cannot be divided among them, so they are left out.
             if first != last {
                 periods.remove(&first);
                 periods.remove(&last);

@@ -1,19 +1,20 @@
-//! One record of all queues that have changed, or several records of the same minute that were merged to save memory.
+//! The unit of the history of queues: one record of all queues that have changed, or several records of the same minute
+//! that were merged to save memory.
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::time::Millis;
 
 use crate::statistics::queue_samples::Standing;
 
-/// The usual period of CloudWatch, whose samples stay exact.
+/// Records are merged only within this period. It is the usual period of CloudWatch, whose samples therefore stay exact.
 const MERGED_SECONDS: u64 = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Step {
-    /// The number of its last record, from 1.
+    /// The number of the step's last record. Records are numbered from 1.
     pub(super) number: u64,
     pub(super) records: u32,
-    /// The times of its first and last record.
+    /// The times of the step's first and last record.
     pub(super) first_at: Millis,
     pub(super) at: Millis,
     pub(super) queue_time: Millis,
@@ -22,6 +23,7 @@ pub(super) struct Step {
     pub(super) changed: Box<[Point]>,
 }
 
+/// The messages that the queue with this `number` holds at the end of a step, and its traffic during the step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "[u32; 9]", into = "[u32; 9]")]
 pub(super) struct Point {
@@ -85,23 +87,24 @@ impl From<[u32; 9]> for Point {
     }
 }
 
-/// The messages in a queue.
+/// The numbers of messages in a queue, by state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Holds {
     pub(super) visible: u32,
     pub(super) in_flight: u32,
     pub(super) delayed: u32,
-    /// When the oldest one in this group arrived, in seconds of the queue time; 0 if there is none.
+    /// When the queue's oldest message in this group arrived, in seconds of queue time; 0 if there is none.
     pub(super) waiting_since: u32,
 }
 
-/// The start of the period to which a record belongs, in seconds. A record tells of the time before it.
+/// The start of the period of `seconds` to which a record belongs, in seconds. A record describes the time before it, so
+/// one at 60 s belongs to the minute that starts at 0.
 pub(super) fn period_of(at: Millis, seconds: u64) -> u64 {
     at.0.saturating_sub(1) / 1000 / seconds * seconds
 }
 
 impl Step {
-    /// The number of the record before its first one.
+    /// The number of the record that precedes this step.
     pub(super) fn follows(&self) -> u64 {
         self.number.saturating_sub(self.records.into())
     }
@@ -111,7 +114,8 @@ impl Step {
         self.changed.get(at.ok()?)
     }
 
-    /// The records of a queue. Merged ones get equal shares of the messages, so that curves have no gaps or spikes.
+    /// The time and point of each record of this step, for the queue with this number. Merged records get equal shares of
+    /// the messages, so that curves have no gaps or spikes.
     pub(super) fn records_of(
         &self,
         number: u32,
@@ -140,7 +144,7 @@ impl Step {
     pub(super) fn merge(&mut self, later: Step) {
         let mut points = std::mem::take(&mut self.changed).into_vec();
         points.extend(later.changed);
-        // Stable, so the later point of a queue follows the earlier one.
+        // The sort is stable, so the later point of a queue follows the earlier one.
         points.sort_by_key(|point| point.number);
         points.dedup_by(|later, point| {
             let is_same_queue = later.number == point.number;
@@ -153,7 +157,8 @@ impl Step {
             }
             is_same_queue
         });
-        // A copy, since an allocator may keep the whole block when it shrinks to half.
+        // Copy the points instead of shrinking the vector, since an allocator may keep the whole block when it shrinks to
+        // half.
         self.changed = points.as_slice().into();
         self.records += later.records;
         self.standing.extend(&later.standing);

@@ -1,5 +1,8 @@
-//! The address in the links that an endpoint gets. It is the one at which the subscriber has called the service. But an init
-//! script or a test calls `localhost`, which would lead an endpoint in the next container to itself.
+//! Chooses the address in the confirmation and unsubscribe links that an HTTP endpoint gets.
+//!
+//! Normally that is the address at which the subscriber has called the service. But an init script or a test calls
+//! `localhost`, which would lead an endpoint in another container to itself. Such an endpoint gets the address at which it
+//! can reach this node instead.
 
 use axum::http::Uri;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
@@ -11,9 +14,10 @@ use crate::http::origin_check::is_this_machine;
 use crate::webhooks::server_address::Server;
 
 impl Worker {
-    /// The links for this endpoint. Its name may not resolve before its container has started, so only a success is kept.
+    /// Returns the links for this endpoint. A failure to resolve its name is not cached, since its container may not have
+    /// started yet.
     pub(super) async fn links(&self, endpoint: &HttpEndpoint) -> &Links {
-        // A proxy that ends TLS is not at the node's address.
+        // Links with `https` on a node without TLS lead to a proxy, which is not at the node's address.
         let is_behind_proxy = self.links.endpoint.starts_with("https:")
             && matches!(self.node.config.tls, ClientTls::Off);
         if self.node.config.public_url.is_some()
@@ -38,7 +42,7 @@ impl Worker {
     }
 }
 
-/// Whether links to this address may lead the endpoint to another machine than that of the subscriber.
+/// Whether links to `called_at` may lead the endpoint to the wrong machine: that address is local, and the endpoint is not.
 fn leads_astray(called_at: &str, endpoint: &str) -> bool {
     let host = |url: &str| {
         let uri = url.parse::<Uri>().ok();
@@ -48,7 +52,7 @@ fn leads_astray(called_at: &str, endpoint: &str) -> bool {
     let is_local = |host: &str| {
         is_this_machine(host) || host.ends_with("localhost.localstack.cloud") || host == "0.0.0.0"
     };
-    // With a name such as host.docker.internal, a container calls its host, where `localhost` has the published port.
+    // A name such as host.docker.internal is the container's host, where `localhost` reaches the published port.
     let is_host_of_container =
         |host: &str| host.starts_with("host.") && host.rsplit('.').next() == Some("internal");
     let endpoint = host(endpoint);

@@ -14,7 +14,7 @@ use zonemq_queue::topics::subscription::DeliveryFormat;
 use super::{DeliverySettings, RESPONSE_TIMEOUT, Worker};
 use crate::routing::router::Unavailable;
 
-/// The most overdue messages that are given up in one step, and the size of their bodies at which it ends.
+/// Overdue messages are given up in steps. A step ends at this many messages, or once their content has `STEP_BYTES`.
 const STEP_MESSAGES: usize = 100;
 const STEP_BYTES: u32 = 1 << 20;
 impl Worker {
@@ -35,14 +35,15 @@ impl Worker {
         Ok(())
     }
 
-    /// Gives up the old messages of a dead endpoint. If it hangs, its attempts end far more slowly than messages arrive.
-    /// After an error or the time of one call, the rest waits for the next attempt: the endpoint may be repaired by then.
+    /// Gives up the messages of a dead endpoint that are older than an hour, without posting them. If an endpoint hangs,
+    /// its attempts time out far more slowly than messages arrive, so the queue would grow without this. Stops after an
+    /// error or after [`RESPONSE_TIMEOUT`], and leaves the rest for later: the endpoint may have been repaired by then.
     pub(super) async fn give_up_overdue(&self) {
         let began = Instant::now();
         while began.elapsed() < RESPONSE_TIMEOUT && self.give_up_next().await == Some(true) {}
     }
 
-    /// Returns whether all messages of this step are gone, or `None` if none is.
+    /// Gives up one step of overdue messages. Returns whether all of them were deleted, or `None` if none was.
     async fn give_up_next(&self) -> Option<bool> {
         let until = self.failures.lock().overdue_until()?;
         let settings = self.settings()?;
@@ -78,7 +79,8 @@ impl Worker {
         Some(results.iter().all(Option::is_some))
     }
 
-    /// Like [`give_up`](Self::give_up), but reads the body, and only if it is needed. `None` after an error.
+    /// Like [`give_up`](Self::give_up), for a message whose body is still in the log. The body is read only if there is a
+    /// dead-letter queue. Returns `None` after an error.
     async fn give_up_unread(
         &self,
         message: Notified<ContentLocation>,
@@ -143,7 +145,7 @@ impl Worker {
                 self.count(&CopyResult::Dropped);
                 Ok(true)
             }
-            // A full disk, for example.
+            // The error may be temporary, such as a full disk, so the message is kept.
             Some(error) => {
                 let what = "has messages that wait for its dead-letter queue";
                 self.log_failure(&settings.server, what, &error.to_string());
@@ -153,7 +155,7 @@ impl Worker {
     }
 }
 
-/// The message as the server would have received it.
+/// Builds the message for the dead-letter queue, in the form in which the endpoint would have received it.
 fn dead_letter(content: Content, body: Bytes, form: DeliveryFormat) -> NewMessage {
     let attributes = match form {
         DeliveryFormat::Envelope => MessageAttributes::new(),
