@@ -1,20 +1,29 @@
-//! Channels carry dead letters, moved messages and messages of topics to queues in other Raft groups, exactly once and
-//! in order.
+//! Channels carry dead letters, moved messages and messages of topics to queues in other Raft groups, exactly once and in
+//! order.
+//!
+//! Two Raft groups cannot commit one step together. So a channel is a transactional outbox: the command that takes a
+//! message from its queue also appends it, as a numbered *item*, to a list in the sender's state. The sender's leader
+//! delivers items until they are acknowledged, and the receiver recognizes repetitions by their numbers.
 //!
 //! ```text
 //! sending group                                              receiving group
 //! a command appends items, which get numbers
 //! the leader reads the first ones ──────── Delivery ───────► takes those that it has not seen,
 //!                                                            and remembers which it has refused
-//! removes them; what was refused ◄──── Acknowledgement ───── answers, and a repetition in the same way
+//! removes them; what was refused ◄──── Acknowledgement ───── answers, and answers a repetition alike
 //! goes back, or to a dead-letter queue
 //! ```
 //!
-//! Both messages are commands, and may be lost, repeated or late. The receiving group never waits for a channel of its
-//! own, so two full channels cannot block each other.
+//! The delivery and the acknowledgement are commands, and may be lost, repeated or late. The receiving group never waits
+//! for a channel of its own, so two full channels cannot block each other.
 //!
-//! A message stays in the group of its origin until a queue has taken it. If the home of a spread FIFO queue passes it
-//! on, the origin moves it to the channel to the owner of its message group (`routes.rs`), which may be its own.
+//! A message stays in the state of its origin until a queue has taken it. The home of a spread FIFO queue may decline a
+//! message, or *pass it on*. The origin then moves it to the channel to the owner of its message group (`routes.rs`),
+//! even if that is the origin itself.
+//!
+//! Channels also carry *copies*: the settings of a spread queue, or its deletion, from its home to the other groups.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 mod ends;
 mod inspect;
@@ -51,10 +60,11 @@ pub use item::Item;
 use item::Kind;
 pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
 
-/// A channel with this much in it takes nothing new. It fills only while the receiving group is unavailable or slow.
+/// The size at which a channel is full: publishes that need it are refused, and dead letters and moves wait. A channel
+/// fills only while the receiving group is unavailable or slow.
 const CHANNEL_BYTES: usize = 64 << 20;
 
-/// Numbers of messages by channel, FIFO queue and message group.
+/// Counts of messages by receiving Raft group, FIFO queue and message group.
 type ByMessageGroup = Counts<(GroupId, Arc<QueueKey>, Arc<str>)>;
 
 /// The channels of one group, in both directions.
@@ -64,40 +74,43 @@ pub(crate) struct Channels {
     directory: Directory,
     /// The revision of the access keys that a leader of this group must know.
     required_keys: u64,
-    /// By receiving group.
+    /// The channels to other groups, by receiving group.
     outgoing: BTreeMap<GroupId, Outgoing>,
-    /// By sending group.
+    /// The channels from other groups, by sending group.
     incoming: BTreeMap<GroupId, Incoming>,
-    /// Dead-letter queues of other groups that have refused a letter. No more letters leave for them.
+    /// Dead-letter queues in other groups that have refused a dead letter. No more are sent to them until they are found
+    /// again.
     missing: PagedSet<QueueKey>,
-    /// For queues that were purged while channels had items: their first key after the purge. Earlier messages never
-    /// return.
+    /// For each queue that was purged while channels had items: its first message key after the purge. A refused message
+    /// with a lower key is dropped instead of being put back.
     purged_below: PagedMap<QueueId, MessageKey>,
-    /// The number of items of each move task. Like the next fields, it follows from `outgoing`.
+    /// The number of items of each move task. This and all later fields are derived from `outgoing`.
     moving: Counts<MoveTaskId>,
     /// The number of messages that may return to each message group of a FIFO queue.
     leaving: Counts<(QueueId, Arc<str>)>,
-    /// The number of copies of each spread queue for queue groups. Nobody waits for those to the cluster's own group.
+    /// The number of unacknowledged copies of each spread queue's settings. Copies for the cluster's own group do not
+    /// count, because no request waits for them.
     copies: Counts<QueueKey>,
     /// The number of messages for each message group of a FIFO queue, in each channel.
     ordered: ByMessageGroup,
-    /// The same for messages from other groups, which a home has forwarded under rules 12.
+    /// The part of `ordered` that came from other groups, and that this group forwards as a home, as under rules 12.
     forwarded: ByMessageGroup,
     /// The number of items that are messages.
     messages: u64,
-    /// The allocations of all items.
+    /// The heap memory of all items.
     memory: MemoryCounter,
 }
 
 /// The channel to one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Outgoing {
-    /// By their numbers, which have no gaps. Items never expire.
+    /// The unacknowledged items by their numbers, which have no gaps. Items never expire.
     items: PagedMap<u64, Arc<Item>>,
     /// The number of the next item.
     next: u64,
+    /// The size of all items, including the contents of messages.
     bytes: usize,
-    /// The part of these that copies of spread queues take.
+    /// The part of `bytes` that the copies of spread queues' settings take.
     copy_bytes: usize,
 }
 
@@ -124,11 +137,11 @@ impl Outgoing {
 pub(crate) struct Incoming {
     /// All items before this number were taken or refused.
     next: u64,
-    /// When the latest of them was appended. A later item is new whatever its number: after the loss of a majority, the
-    /// sender continues from an earlier state, and uses numbers again.
+    /// The latest stamp at which one of those items was appended. An item with a later stamp is new whatever its number:
+    /// after the loss of a majority, the sender continues from an earlier state, and uses numbers again.
     latest: Millis,
-    /// Of the items of the last delivery, since the sender goes on only when it knows them. If an answer is lost, the
-    /// next one must name them again.
+    /// The refusals that the sender may not know yet. If an acknowledgement is lost, the next one must name them again.
+    /// They are dropped when a delivery begins after their items.
     refused: BTreeSet<Refusal>,
 }
 
@@ -140,7 +153,7 @@ impl Incoming {
 }
 
 impl Channels {
-    /// The group of a queue, unless it is this one.
+    /// The home of a queue, unless that is this group.
     pub(crate) fn other_group_of(&self, queue: &QueueKey) -> Option<GroupId> {
         let group = self.directory.group_of_queue(queue);
         // Messages for an HTTP endpoint wait in the group of their topic.
@@ -152,12 +165,13 @@ impl Channels {
         self.directory.is_in_force()
     }
 
-    /// Queue ids are unique among all groups, so that a receipt handle is valid for no queue of another group.
+    /// The number after which this group's queue ids begin. The group is in the high 16 bits, so ids are unique in the
+    /// cluster, and a receipt handle is valid for no queue of another group.
     pub(crate) fn queue_ids_from(&self) -> QueueId {
         QueueId(u64::from(self.group.0) << 48)
     }
 
-    /// Appends an item, whether or not the channel is full. Returns the number after it.
+    /// Appends an item, whether or not the channel is full. Returns the item's number plus one.
     fn append(&mut self, to: GroupId, item: Arc<Item>) -> u64 {
         self.count(to, &item, 1);
         self.memory.add(item.memory_bytes());
@@ -184,6 +198,7 @@ impl Channels {
         Some((number, item))
     }
 
+    /// Updates the derived counts for an item that is appended (`change` is 1) or removed (-1).
     fn count(&mut self, to: GroupId, item: &Item, change: i64) {
         self.moving.change(item.move_task(), change);
         self.leaving.change(item.message_group(), change);
@@ -220,19 +235,21 @@ impl Channels {
         self.copies.of(queue) > 0
     }
 
-    /// Whether a message of this message group has left its queue, and may return.
+    /// Whether a message of this message group has left its FIFO queue through a channel, and would return if it were
+    /// refused.
     pub(crate) fn is_leaving(&self, queue: QueueId, group: &str) -> bool {
         !self.leaving.is_empty() && self.leaving.of(&(queue, group.into())) > 0
     }
 
-    /// The message groups of a FIFO queue with such messages.
+    /// The message groups of a FIFO queue for which [`is_leaving`](Self::is_leaving) is true.
     pub(crate) fn leaving_groups(&self, queue: QueueId) -> impl Iterator<Item = &str> {
         let all = self.leaving.from(Bound::Included((queue, Arc::default())));
         all.take_while(move |(id, _)| *id == queue)
             .map(|(_, group)| &**group)
     }
 
-    /// Changes with each delivery and acknowledgement that has an effect here, but not when an item is appended.
+    /// A hash that changes with each delivery and acknowledgement that has an effect here, but not when an item is
+    /// appended.
     pub(crate) fn hash_of_exchanges(&self) -> u64 {
         let acknowledged = self.outgoing.iter().map(|(to, it)| (*to, it.first()));
         let acknowledged: Vec<_> = acknowledged.filter(|(_, count)| *count > 0).collect();
@@ -257,7 +274,8 @@ impl Channels {
         self.outgoing.values().any(Outgoing::is_full)
     }
 
-    /// Whether a copy of settings would grow a full channel. Messages leave them room of their own.
+    /// Whether a channel is too full for another copy of a spread queue's settings. Since rules 13, copies have a limit
+    /// of their own, so that messages cannot crowd them out.
     pub(crate) fn lack_room_for_copies(&self, rules: RulesVersion) -> bool {
         if !rules.deliver_to_owners() {
             return self.is_any_full();
@@ -265,28 +283,29 @@ impl Channels {
         (self.outgoing.values()).any(|it| it.copy_bytes >= CHANNEL_BYTES)
     }
 
-    /// Whether letters may leave for this dead-letter queue of another group.
+    /// Whether dead letters may be sent to this dead-letter queue in the group `to`.
     pub(crate) fn takes_dead_letters(&self, to: GroupId, queue: &QueueKey) -> bool {
         !self.is_full(to) && !self.missing.contains(queue)
     }
 
+    /// Lets dead letters be sent again to a queue that had refused one.
     pub(crate) fn note_found(&mut self, queue: &QueueKey) {
         self.missing.remove(queue);
     }
 
-    /// A new redrive policy shows that its dead-letter queue exists, since its group was asked just before.
+    /// Marks the dead-letter queue of a new redrive policy as existing. The router has just checked that with its group.
     pub(crate) fn note_changes(&mut self, changes: &AttributeChanges) {
         if let Some(Change::Set(policy)) = &changes.redrive_policy {
             self.note_found(&policy.dead_letter_queue);
         }
     }
 
-    /// The messages of a move task that have left and are not acknowledged.
+    /// The number of a move task's messages that are in channels.
     pub(crate) fn in_transit(&self, task: MoveTaskId) -> u64 {
         self.moving.of(&task)
     }
 
-    /// A queue was purged, and continues with this key.
+    /// Records that a queue was purged, so that its messages in channels, whose keys are below `next`, are not put back.
     pub(crate) fn note_purge(&mut self, queue: QueueId, next: MessageKey) {
         if self.len() > 0 {
             self.purged_below.insert(queue, next);
@@ -297,7 +316,7 @@ impl Channels {
         self.purged_below.remove(&queue);
     }
 
-    /// The size of the items in all channels.
+    /// The size of the items in all channels, in bytes, including the contents of messages.
     pub(crate) fn bytes(&self) -> u64 {
         self.outgoing
             .values()

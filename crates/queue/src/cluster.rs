@@ -1,4 +1,6 @@
 //! Data of the cluster itself: its nodes, access keys of clients, secrets, and the rules version.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 pub mod access_keys;
 pub mod facts;

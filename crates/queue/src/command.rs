@@ -2,6 +2,8 @@
 //!
 //! Commands are stored in Raft logs and snapshots, where the codec writes the position of a variant. So new variants
 //! go at the end of these enums (golden-byte tests in `crates/raft`).
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 pub(crate) mod error;
 mod event;
@@ -36,13 +38,13 @@ pub struct Batch {
     pub stamp: Millis,
     /// Random bits, chosen by the leader, from which unpredictable ids are derived if the log does not hold them.
     pub nonce: u128,
-    /// In the order in which they are applied.
+    /// The requests, in the order in which they are applied.
     pub requests: Vec<Request>,
 }
 
 impl Batch {
-    /// The log's data on each message of the batch, for logs that only know where contents are stored: ids are
-    /// derived from the nonce. Used by tests, and for entries of earlier versions.
+    /// The ids and content location of each message of the batch, for logs that store no ids: they are derived from the
+    /// nonce. Used by tests, and for entries of earlier releases.
     pub fn logged_at(
         &self,
         locations: impl IntoIterator<Item = ContentLocation>,
@@ -62,17 +64,17 @@ impl Batch {
 /// A command with an id that makes retries idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
-    /// The same for each retry.
+    /// The id of the request, which is the same for each retry.
     pub id: RequestId,
     /// The router has finished with all requests of this session below this sequence number. Their replies can be
     /// dropped, and late copies of them are not executed.
     pub finished_below: u64,
-    /// The caller, for [management commands](Command::changes_queues). The state does not use it. It is sent and
-    /// stored beside the request, not in it.
+    /// The caller, for [management commands](Command::changes_queues). The state machine does not use this field. It is
+    /// sent and stored beside the encoded request.
     #[serde(skip)]
     pub requester: Option<Box<Requester>>,
-    /// For a receive: the size of all contents that it may return, unless the first is larger. The leader sets it by its
-    /// memory. It is stored beside the request, since rules 14.
+    /// For a receive: the maximum size of all contents that it returns, unless the first alone is larger. The leader sets
+    /// it according to its free memory. It is stored beside the request, since rules 14.
     #[serde(skip)]
     pub max_bytes: Option<u32>,
     /// The command itself.
@@ -104,7 +106,7 @@ pub enum Command {
         prefix: String,
         /// Only names after this one.
         after: Option<String>,
-        /// At most this many, at least 1.
+        /// The maximum number of names to return, at least 1.
         limit: u16,
     },
     /// Returns attributes and message counts.
@@ -123,13 +125,13 @@ pub enum Command {
     /// Sends messages. Each is accepted or rejected on its own.
     SendMessages {
         queue: QueueKey,
-        /// At most ten.
+        /// The messages, at most ten.
         messages: Vec<NewMessage>,
     },
     /// Receives visible messages and hides them for the visibility timeout.
     ReceiveMessages {
         queue: QueueKey,
-        /// 1 to 10.
+        /// The maximum number of messages to return, 1 to 10.
         max_messages: u8,
         /// Default: the visibility timeout of the queue.
         visibility_timeout: Option<Seconds>,
@@ -142,14 +144,14 @@ pub enum Command {
     /// Deletes messages. Each handle succeeds or fails on its own.
     DeleteMessages {
         queue: QueueKey,
-        /// At most ten.
+        /// The receipt handles, at most ten.
         handles: Vec<ReceiptHandle>,
     },
     /// Changes the visibility timeout of received messages, counted from now. Each handle succeeds or fails on its
     /// own.
     ChangeMessageVisibilities {
         queue: QueueKey,
-        /// At most ten.
+        /// Up to ten receipt handles, each with its new visibility timeout.
         changes: Vec<(ReceiptHandle, Seconds)>,
     },
     /// Moves the clock of the replicated state forward, so that tests need not wait for long periods.
@@ -176,7 +178,7 @@ pub enum Command {
         queue: QueueKey,
         /// Only sources after this one.
         after: Option<QueueKey>,
-        /// At most this many, at least 1.
+        /// The maximum number of queues to return, at least 1.
         limit: u16,
     },
     /// Starts to move the messages of a dead-letter queue back to their sources, or to another queue.
@@ -184,13 +186,13 @@ pub enum Command {
         source: QueueKey,
         /// Default: each message returns to its source queue.
         destination: Option<QueueKey>,
-        /// 1 to 500. Default: no limit.
+        /// The maximum number of messages per second, 1 to 500. Default: no limit.
         max_per_second: Option<u16>,
     },
     /// Returns the latest move tasks of a dead-letter queue, newest first.
     ListMessageMoveTasks {
         source: QueueKey,
-        /// At most this many, 1 to 10.
+        /// The maximum number of tasks to return, 1 to 10.
         limit: u8,
     },
     /// Cancels a move task. Messages that were moved stay where they are.
@@ -203,7 +205,7 @@ pub enum Command {
     /// Raises the [rules](crate::cluster::rules) from the next request on. The leader proposes it once all nodes
     /// support them.
     RaiseRules {
-        /// Ignored unless they are the successor of the current rules.
+        /// The new version. The command is ignored unless this is the next step from the current one.
         to: RulesVersion,
     },
     /// A command about topics. Since rules 4.
@@ -211,7 +213,7 @@ pub enum Command {
     /// Publishes messages to all matching subscriptions of a topic. Since rules 4.
     Publish {
         topic: Box<TopicKey>,
-        /// At most ten.
+        /// The messages, at most ten. Each may be followed by alternative texts.
         messages: Vec<Publication>,
     },
     /// A command about access keys and secrets. Since rules 5.
@@ -222,7 +224,8 @@ pub enum Command {
     /// whose source queue is gone, stay as they are. Since rules 8.
     ReturnDeadLetters {
         queue: QueueKey,
-        /// At most 100. The id is compared, since another queue of the same name has other messages.
+        /// Up to 100 messages. The id must match as well as the key, since a later queue of the same name uses the keys
+        /// again.
         messages: Vec<(MessageKey, MessageId)>,
     },
     /// A command of the nodes about this group and its channels. Only in clusters with queue groups.
@@ -232,20 +235,22 @@ pub enum Command {
     /// Deletes messages that an operator has chosen, whatever their state. Since rules 11.
     DeleteMessagesById {
         queue: QueueKey,
-        /// At most 100. The id is compared, since another queue of the same name has other messages.
+        /// Up to 100 messages. The id must match as well as the key, since a later queue of the same name uses the keys
+        /// again.
         messages: Vec<(MessageKey, MessageId)>,
     },
-    /// The stamp of this batch corrects a clock that was behind by so much. Messages have not aged by that. Since rules 15.
+    /// Records that the stamp of this batch corrects a clock that was `millis` behind. The skipped time does not count
+    /// towards retention periods. Since rules 15.
     SkipTime { millis: u64 },
 }
 
 /// Whether the 60-second waiting times of AWS apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Cooldown {
-    /// They do not, so that tests need not wait.
+    /// No waiting times, so that tests need not wait.
     #[default]
     Off,
-    /// They do, as in AWS.
+    /// A name stays reserved for a minute after DeleteQueue, and a queue can be purged once a minute, as in AWS.
     Minute,
 }
 
@@ -304,7 +309,7 @@ impl Command {
         }
     }
 
-    /// The one group that can execute the command, if its content decides that.
+    /// The Raft group that must execute the command. `None` if the command's queue or topic does not decide that.
     pub fn group(&self, directory: &Directory) -> Option<GroupId> {
         match self {
             Command::Publish { .. } | Command::Topic(_) => {

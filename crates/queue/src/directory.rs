@@ -1,4 +1,12 @@
-//! Which Raft group holds a queue or topic. Its name decides, so nothing has to be looked up.
+//! Assigns queues and topics to Raft groups, by hash partitioning.
+//!
+//! The account, the region and the name are hashed, and the range of hashes is divided evenly among the queue groups. For
+//! example, with four groups, the second quarter belongs to group 2. The number of groups never changes, so every node
+//! finds the same group without a lookup. The hash ignores the case of the name and the endings `.fifo`, `-dlq` and
+//! `_dlq`, so `orders` and `orders-dlq` share a group. Names that were in use before the cluster got queue groups are
+//! *pinned* to the cluster's own group.
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition*, *queue group* and *spread queue*.
 
 use std::collections::BTreeSet;
 use std::hash::Hasher;
@@ -32,7 +40,7 @@ impl Directory {
         }
     }
 
-    /// The directory of a cluster whose own group keeps these.
+    /// The directory of a cluster whose own group keeps these queues and topics.
     pub(crate) fn with_pinned_names<'k>(
         queue_groups: u32,
         queues: impl Iterator<Item = &'k QueueKey>,
@@ -67,7 +75,7 @@ impl Directory {
         (first..=self.queue_groups).map(GroupId)
     }
 
-    /// All groups of the cluster, with its own.
+    /// All groups of the cluster, including the cluster's own group.
     pub fn all_groups(&self) -> impl DoubleEndedIterator<Item = GroupId> + use<> {
         (0..=self.queue_groups).map(GroupId)
     }
@@ -99,13 +107,14 @@ impl Directory {
     }
 
     fn queue_group_of(&self, hash: u64) -> GroupId {
-        // The high bits of this hash are the well mixed ones. The result is less than a `u32`.
+        // Scales the high 32 bits of the hash, which are the well mixed ones, to the number of groups. The result fits a
+        // `u32`.
         let index = (((hash >> 32) * u64::from(self.queue_groups)) >> 32) as u32;
         GroupId(1 + index)
     }
 }
 
-/// Names with the same hash share a group, so a collision does no harm.
+/// The hash of a queue's or topic's name. Names with the same hash share a group, so a collision does no harm.
 fn hash(account: &str, region: &str, name: &str) -> u64 {
     let mut hasher = StableHasher::default();
     hasher.write(account.as_bytes());
@@ -116,8 +125,8 @@ fn hash(account: &str, region: &str, name: &str) -> u64 {
     hasher.finish()
 }
 
-/// A name without the endings that set a dead-letter queue apart from its source. So most dead letters stay in their
-/// group.
+/// A name without `.fifo`, and without the ending that sets a dead-letter queue apart from its source. So most dead
+/// letters stay in their group.
 fn stem(name: &str) -> &[u8] {
     let name = name.strip_suffix(".fifo").unwrap_or(name).as_bytes();
     match name.split_last_chunk::<4>() {

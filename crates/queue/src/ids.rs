@@ -1,11 +1,13 @@
 //! Identifiers of queues, topics, messages and requests.
+//!
+//! The [glossary](crate#glossary) explains *dead letter*, *outbox*, *partition* and *router*.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// The partition of most regions. Earlier releases used it in the policies of all regions.
+/// The AWS partition in the ARNs of most regions. Earlier releases used it in the policies of all regions.
 pub const AWS_PARTITION: &str = "aws";
 
 /// The partition in the ARNs of a region, as in the table of AWS's SDKs.
@@ -28,9 +30,9 @@ pub fn partition_of(region: &str) -> &'static str {
 /// A queue as clients name it: account, region and name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueKey {
-    /// Twelve digits.
+    /// The AWS account: twelve digits.
     pub account: String,
-    /// For example `us-east-1`.
+    /// The AWS region, for example `us-east-1`.
     pub region: String,
     /// 1 to 80 letters, digits, hyphens and underscores; may end in `.fifo`.
     pub name: String,
@@ -42,7 +44,7 @@ impl QueueKey {
         self.arn_in(partition_of(&self.region))
     }
 
-    /// The same in another partition.
+    /// The Amazon Resource Name of the queue in the given AWS partition.
     pub fn arn_in(&self, partition: &str) -> String {
         format!(
             "arn:{partition}:sqs:{}:{}:{}",
@@ -89,15 +91,15 @@ impl QueueKey {
     }
 }
 
-/// The account of these queues.
+/// The account of all [outboxes](QueueKey::outbox).
 const OUTBOXES: &str = "http";
 
 /// A topic as clients name it: account, region and name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TopicKey {
-    /// Twelve digits.
+    /// The AWS account: twelve digits.
     pub account: String,
-    /// For example `us-east-1`.
+    /// The AWS region, for example `us-east-1`.
     pub region: String,
     /// 1 to 256 letters, digits, hyphens and underscores; may end in `.fifo`.
     pub name: String,
@@ -109,7 +111,7 @@ impl TopicKey {
         self.arn_in(partition_of(&self.region))
     }
 
-    /// The same in another partition.
+    /// The Amazon Resource Name of the topic in the given AWS partition.
     pub fn arn_in(&self, partition: &str) -> String {
         format!(
             "arn:{partition}:sns:{}:{}:{}",
@@ -159,7 +161,7 @@ impl GroupId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MoveTaskId(pub u64);
 
-/// A message within its queue, in the order of arrival.
+/// The key of a message within its queue. Keys grow in the order of arrival, and a queue never uses one twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageKey(pub u64);
 
@@ -194,11 +196,12 @@ pub struct RequestId {
 }
 
 impl RequestId {
+    /// The bit that marks the sequence numbers of resumable receives.
     const RESUMABLE: u64 = 1 << 62;
-    /// So many consecutive ids belong to one [resumable](Self::to_resumable) receive.
+    /// The number of consecutive ids that belong to one [resumable](Self::to_resumable) receive.
     pub const PER_RESUMABLE: u64 = 1 << 16;
 
-    /// The first id of a receive that can move from node to node.
+    /// The first id of a *resumable* receive: a long poll that the regional router can move to another node.
     #[must_use]
     pub fn to_resumable(self) -> RequestId {
         RequestId {
@@ -207,7 +210,7 @@ impl RequestId {
         }
     }
 
-    /// Whether it is such an id.
+    /// Whether this id belongs to a [resumable](Self::to_resumable) receive.
     pub fn is_resumable(self) -> bool {
         self.sequence / RequestId::RESUMABLE == 1
     }

@@ -1,4 +1,6 @@
 //! Messages as they are sent and received.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -25,9 +27,9 @@ pub struct AttributeValue {
 /// The value of a message attribute: text or bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AttributeContent {
-    /// For types String and Number.
+    /// The value of an attribute of type `String` or `Number`.
     Text(String),
-    /// For type Binary: the decoded bytes.
+    /// The decoded bytes of an attribute of type `Binary`.
     Binary(Bytes),
 }
 
@@ -55,7 +57,7 @@ pub struct Content {
     pub trace_header: Option<String>,
     /// The account of the sender.
     pub sender_id: String,
-    /// Set by the sender. FIFO queues only.
+    /// The `MessageDeduplicationId` that the sender has set. FIFO queues only.
     pub deduplication_id: Option<String>,
 }
 
@@ -70,7 +72,8 @@ impl Content {
         to_hex(&brought.unwrap_or_else(|| sha256(&self.body)))
     }
 
-    /// The deduplication id that the same body had before rules 8, if a message may still be known by it.
+    /// The deduplication id that this encrypted body had before rules 8. `None` unless the header carries both ids, which
+    /// it does while messages may still be remembered under the old one.
     pub(crate) fn earlier_body_hash(&self) -> Option<String> {
         match EncryptedBody::read(&self.body)?.header.digests {
             BodyDigests::V1 { .. } => None,
@@ -110,7 +113,7 @@ fn to_hex(digest: &BodyDigest) -> String {
 /// Where an encoded [`Content`] is stored in the log, which is the same on every replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ContentLocation {
-    /// The log index of its entry.
+    /// The index of the Raft entry that holds the content.
     pub index: u64,
     /// The offset in the entry, in bytes.
     pub offset: u32,
@@ -118,7 +121,7 @@ pub struct ContentLocation {
     pub length: u32,
 }
 
-/// The log's data on a message that is sent, besides the batch.
+/// The ids of a new message and the location of its content. The log supplies both beside the batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoggedMessage {
     /// The ids of the message.
@@ -134,7 +137,7 @@ pub struct NewMessage {
     pub content: Content,
     /// Overrides the delay of the queue. Standard queues only.
     pub delay: Option<Seconds>,
-    /// For FIFO queues, and for fair queues among standard queues.
+    /// The `MessageGroupId`. It orders the messages of a FIFO queue, and names the tenant in a standard queue.
     pub message_group: Option<String>,
 }
 
@@ -143,28 +146,28 @@ pub struct NewMessage {
 pub struct SentMessage {
     /// The id of the message.
     pub id: MessageId,
-    /// FIFO queues only.
+    /// The sequence number, if the queue or topic is FIFO.
     pub sequence_number: Option<SequenceNumber>,
 }
 
 /// A received message, with its content or with the location of the content in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceivedMessage<C = Content> {
-    /// As returned to the sender.
+    /// The message id that was returned to the sender.
     pub id: MessageId,
     /// Identifies this delivery when the message is deleted or its visibility timeout changed.
     pub receipt_handle: ReceiptHandle,
     /// Body and attributes, or where they are stored.
     pub content: C,
-    /// When it was sent.
+    /// When the message was sent.
     pub sent_at: Millis,
-    /// When it was first received.
+    /// When the message was first received.
     pub first_received_at: Millis,
     /// Number of deliveries, including this one.
     pub receive_count: u32,
-    /// Set by the sender.
+    /// The `MessageGroupId` that the sender has set.
     pub message_group: Option<String>,
-    /// FIFO queues only.
+    /// The sequence number, if the queue is FIFO.
     pub sequence_number: Option<SequenceNumber>,
     /// For a dead letter: the queue from which it was moved.
     pub dead_letter_source: Option<QueueKey>,
@@ -192,7 +195,8 @@ impl ReceivedMessage<ContentLocation> {
 }
 
 impl ReceivedMessage<Content> {
-    /// The deduplication id: that of a dead letter, or else the id set by the sender, or else the hash of the body.
+    /// The deduplication id of a message in a FIFO queue: [`dead_letter_id`](Self::dead_letter_id) if there is one, or
+    /// else the id set by the sender, or else the hash of the body.
     pub fn deduplication_id(&self) -> Option<Cow<'_, str>> {
         if let Some(id) = self.dead_letter_id {
             return Some(Cow::Owned(id.to_string()));

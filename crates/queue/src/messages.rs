@@ -1,4 +1,12 @@
-//! The messages of one queue: visible, delayed and in flight. All operations use ordered sets; none scans the queue.
+//! The messages of one queue, and the indexes that order them.
+//!
+//! Each message is stored once, under a key that grows with each arrival. It is in exactly one of three states, and each
+//! state has an ordered index: *delayed* (by the end of the delay), *visible* (in the order of receiving) or *in flight*
+//! (by the end of the visibility timeout). A further index orders all messages by age, for the retention period. There
+//! are no timers: each command on the messages first calls `Messages::advance`, which takes the due messages from the
+//! front of these indexes. So no send, receive or delete scans the queue.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *notification*, *partition*, *rules* and *work budget*.
 
 mod change_visibility;
 mod dead_letters;
@@ -65,27 +73,30 @@ const LONGEST_VISIBILITY: Seconds = Seconds(43_200);
 /// The messages of one queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Messages {
-    /// In the order of arrival.
+    /// All messages, in the order of arrival.
     by_key: Pages,
-    /// Messages whose retention periods end in the order of arrival.
+    /// The keys of the messages whose retention periods end in the order of arrival, which is all but those in `older`.
     aging: KeySet,
-    /// Messages that were older when they arrived: dead letters in standard queues.
+    /// The dead letters of a standard queue. They keep their age, so they do not expire in the order of arrival.
     older: Older,
-    /// By the end of their delay.
+    /// Messages with a fixed delay, ordered by the end of that delay.
     delayed: PagedSet<(Millis, MessageKey)>,
-    /// Messages of a FIFO queue that are hidden by the current delay of the queue.
+    /// The messages of a FIFO queue that are hidden by the current delay of the queue, in the order of arrival.
     waiting: KeySet,
-    /// By the end of their visibility timeout.
+    /// Received messages, ordered by the end of their visibility timeout.
     in_flight: PagedSet<(Millis, MessageKey)>,
+    /// The visible messages, in the order in which they are received.
     order: Order,
-    /// The next message key, and the next position at the back of the queue.
+    /// One counter for new message keys and for positions at the back of the queue, so that the two can be compared.
     next: u64,
     /// The number of messages, or of message groups in a FIFO queue, that became receivable since the last call of
     /// [`take_became_receivable`](Self::take_became_receivable).
     became_receivable: u64,
+    /// Lets the notifications of a subscription share one allocation with their topic and subscription id.
     origins: Interner<Origin>,
+    /// Lets the dead letters from one source queue share its key.
     dead_letter_sources: Interner<QueueKey>,
-    /// The names of the groups of delayed messages in a standard queue, which are not part of the order yet.
+    /// The memory of the group names of delayed messages in a standard queue, which `order` does not count yet.
     delayed_names: MemoryCounter,
 }
 
@@ -263,12 +274,12 @@ impl Messages {
         delayed.into_iter().chain(in_flight).chain(expiry).min()
     }
 
-    /// Sets the first key of a new partition.
+    /// Sets the key of the next message, in a new partition or in one that was restored from a backup.
     pub(crate) fn begin_at(&mut self, first: MessageKey) {
         self.next = first.0;
     }
 
-    /// Skips a message key.
+    /// Skips a message key. Only the simulator's extra rules version does this.
     pub(crate) fn leave_gap(&mut self) {
         self.next += 1;
     }
@@ -307,6 +318,7 @@ impl Messages {
         SequenceNumber(number)
     }
 
+    /// Stores a message under the given key, and adds it to the indexes.
     fn insert_as(
         &mut self,
         key: MessageKey,
@@ -314,6 +326,7 @@ impl Messages {
         delay: Delay,
         mut message: StoredMessage,
     ) {
+        // A message without a delay starts as delayed until now, because `show` expects a hidden message.
         message.set_visibility(match delay {
             Delay::None => Visibility::Delayed { until: now },
             Delay::Until(until) => Visibility::Delayed { until },
@@ -329,8 +342,8 @@ impl Messages {
         }
         self.by_key.insert(key, message);
         match delay {
-            // Shown directly, since adding it to the delayed messages first would make sending half as slow again.
-            // Under all rules, the position of a new message follows from its key.
+            // Going through the index of delayed messages would make a send take half as long again. The rules version
+            // only matters for messages that were in flight, so any version will do.
             Delay::None => self.show(key, RulesVersion::FIRST),
             Delay::Until(until) => drop(self.delayed.insert((until, key))),
             Delay::OfQueue => drop(self.waiting.insert(key)),
@@ -375,6 +388,8 @@ impl Messages {
             Order::Fifo { order, .. } => {
                 let mut position = Position::of(key);
                 message.set_visibility(Visibility::Visible);
+                // The message keeps its place in its message group. When it is first there, the group waits behind all
+                // messages that are in the queue now.
                 if was_in_flight && rules.match_sqs_exactly() && !is_injected(Bug::BackToTheFront) {
                     position = Position(self.next);
                     self.next += 1;
@@ -420,7 +435,7 @@ impl Messages {
         Some(message)
     }
 
-    /// A message, if it is visible.
+    /// The message with this key, if it is visible.
     pub(crate) fn visible_message(&self, key: MessageKey) -> Option<Cow<'_, StoredMessage>> {
         let message = self.by_key.get(key)?;
         matches!(
@@ -430,7 +445,7 @@ impl Messages {
         .then_some(message)
     }
 
-    /// The next visible message.
+    /// The message that would be received next, with its key.
     pub(crate) fn first(&self) -> Option<(MessageKey, Cow<'_, StoredMessage>)> {
         let key = self.next_messages(1, None).pop()?;
         Some((key, self.by_key.get(key)?))

@@ -1,8 +1,10 @@
 //! Spread queues: a queue that needs more than one Raft group has a partition in every queue group.
 //!
-//! The group that its name selects is its *home*. The home keeps the settings, copies them to the other groups
-//! (`copies.rs`), and stays a partition itself. The cluster's own group gets a [`Spread`] for each such queue, so every
-//! node knows where to send requests. Message groups of a FIFO queue leave the home one by one (`hand_over.rs`).
+//! The group that the queue's name selects is its *home*. The home keeps the settings, copies them to the other groups
+//! (`copies.rs`), and holds a partition itself. The cluster's own group gets a [`Spread`] for each such queue, so every
+//! node knows where to send requests. The message groups of a FIFO queue leave the home one by one (`hand_over.rs`).
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition*, *queue group*, *rules* and *spread queue*.
 
 mod copies;
 mod hand_over;
@@ -21,16 +23,18 @@ use crate::ids::{GroupId, MessageKey, QueueId, QueueKey};
 pub use queries::ChangeKind;
 pub use settings::Settings;
 
-/// The keys of a partition outside the home begin with the number of its group. So receipt handles name their partition,
-/// and sequence numbers rise when a message group leaves the home. All keys stay below 2^53, which JSON can express.
+/// The low bits of a message key, which count the messages of a partition. The bits above are the number of the
+/// partition's group, or 0 at the home. So receipt handles name their partition, and sequence numbers rise when a message
+/// group leaves the home. All keys stay below 2^53, which JSON can express.
 const KEY_BITS: u32 = 46;
 
-/// What all groups know of a spread queue.
+/// The facts about a spread queue that all groups know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Spread {
-    /// The same in all partitions. A later queue of this name has another one.
+    /// The id of the queue, which is the same in all partitions. A later queue of this name has another one.
     pub id: QueueId,
-    /// Grows with each copy of its settings. One high bit is [`has_stopped_forwarding`](Self::has_stopped_forwarding).
+    /// Grows each time the home sends the settings to the other groups. One high bit is
+    /// [`has_stopped_forwarding`](Self::has_stopped_forwarding).
     pub revision: u64,
     /// Whether the home of this FIFO queue may know messages of message groups that other partitions own.
     pub is_handing_over: bool,
@@ -39,7 +43,8 @@ pub struct Spread {
 }
 
 impl Spread {
-    /// A bit of the revision, because another field would change the encoding of stored entries. It is never cleared.
+    /// The bit of `revision` for `has_stopped_forwarding`. A field of its own would change the encoding of stored
+    /// entries. The bit is never cleared.
     const STOPPED_FORWARDING: u64 = 1 << 48;
 
     /// Whether the home of this FIFO queue has delivered all that it had to forward under rules 12. Since rules 14.
@@ -47,7 +52,7 @@ impl Spread {
         self.revision & Spread::STOPPED_FORWARDING != 0
     }
 
-    /// Whether this is the copy that has spread the queue.
+    /// Whether this is the first revision, with which the queue was spread.
     fn is_first_copy(self) -> bool {
         self.revision & !Spread::STOPPED_FORWARDING == 1
     }
@@ -57,7 +62,7 @@ impl Spread {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Spreading {
-    /// None.
+    /// No queue is spread automatically.
     #[default]
     OnRequest,
     /// Busy standard queues and high-throughput FIFO queues, once the cluster has enough nodes to gain from it.
@@ -103,14 +108,14 @@ impl MessageKey {
         MessageKey(u64::from(group.0) << KEY_BITS)
     }
 
-    /// How many keys its partition has left.
+    /// The number of keys that are left after this one in its partition.
     pub(crate) fn remaining(self) -> u64 {
         !self.0 & ((1 << KEY_BITS) - 1)
     }
 
     /// The group whose partition has issued this key. `None` for the home, and for queues that are not spread.
     pub fn partition(self) -> Option<GroupId> {
-        // 18 bits are left.
+        // Only 18 bits are left after the shift, so the number fits.
         let group = (self.0 >> KEY_BITS) as u32;
         (group > 0).then_some(GroupId(group))
     }
@@ -120,7 +125,7 @@ impl MessageKey {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct SpreadQueues {
     by_queue: PagedMap<QueueKey, Spread>,
-    /// In the cluster's own group, once it has been chosen.
+    /// Which queues are spread automatically. Set only in the cluster's own group, once it has been chosen.
     pub(crate) spreading: Option<Spreading>,
 }
 

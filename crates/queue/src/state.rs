@@ -2,6 +2,8 @@
 //!
 //! [`State::apply`] executes the commands of a batch one by one. The commands themselves are implemented by subject:
 //! `queues/lifecycle.rs`, `messages/requests.rs`, `messages/redrive.rs`, `topics/requests.rs` and `channels.rs`.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *channel*, *partition*, *rules* and *stamp*.
 
 mod backup;
 pub(crate) mod clock;
@@ -49,7 +51,7 @@ pub struct State {
     pub(crate) clock: QueueClock,
     pub(crate) skipped: SkippedTime,
     pub(crate) catalog: Catalog,
-    /// One for each queue of the catalog.
+    /// The messages: one partition for each queue of the catalog.
     pub(crate) partitions: Partitions,
     pub(crate) move_tasks: MoveTasks,
     pub(crate) sessions: Sessions,
@@ -57,21 +59,21 @@ pub struct State {
     pub(crate) topics: Topics,
     pub(crate) access_keys: AccessKeys,
     pub(crate) members: Members,
-    /// Policies from before rules 8.
+    /// The access policies that were set before rules 8, and are evaluated in a compatible way.
     pub(crate) legacy_policies: LegacyPolicies,
-    /// Policies from before rules 10.
+    /// The access policies that were set before rules 10, when all ARNs began with `arn:aws:`.
     pub(crate) policies_without_partitions: LegacyPolicies,
     pub(crate) channels: Channels,
     pub(crate) spread: SpreadQueues,
 }
 
-/// What a command needs besides its parameters, and where it reports events.
+/// The context of a command: its inputs besides its parameters, and where it reports events.
 pub(crate) struct Context<'b> {
     /// Random bits of the batch.
     pub(crate) nonce: u128,
     /// The position of the request in the batch.
     pub(crate) ordinal: usize,
-    /// The log's data on the messages that the request sends.
+    /// The ids and content locations of the messages that the request sends.
     pub(crate) logged: &'b [LoggedMessage],
     /// See [`Request::max_bytes`](crate::command::Request::max_bytes).
     pub(crate) max_bytes: Option<u32>,
@@ -82,10 +84,12 @@ pub(crate) struct Context<'b> {
 }
 
 impl Context<'_> {
+    /// Reports that `count` messages of a queue have become receivable, which wakes long polls.
     pub(crate) fn report_visible(&mut self, queue: &QueueKey, count: u64) {
         self.report_visible_in(queue, count, || Arc::new(queue.clone()));
     }
 
+    /// Like `report_visible`. `shared` returns the key for the event, and is called only if a new event is needed.
     fn report_visible_in(
         &mut self,
         queue: &QueueKey,
@@ -95,7 +99,8 @@ impl Context<'_> {
         if count == 0 {
             return;
         }
-        // Merged, because many requests of an entry are often about the same queue.
+        // Many requests of a batch are about the same queue, so the count is added to the previous event if possible.
+        // Events that do not concern long polls are skipped in that search.
         let mut before = self.events.iter_mut().rev();
         let is_of_polls = |event: &&mut Event| {
             !matches!(
@@ -117,8 +122,8 @@ impl Context<'_> {
         self.events.push(Event::Visible { queue, count });
     }
 
-    /// A topic delivered a message to the queue, and this many messages became visible. The key is not copied, because
-    /// one publish can reach thousands of queues.
+    /// Reports that a topic has delivered a message to the queue, and that `visible` messages became receivable. The key
+    /// is shared and not copied, because one publish can reach thousands of queues.
     pub(crate) fn report_published(
         &mut self,
         queue: &Arc<QueueKey>,
@@ -134,8 +139,9 @@ impl Context<'_> {
         self.report_visible_in(queue, visible, || Arc::clone(queue));
     }
 
+    /// Reports that a message of a queue will become visible when the leader's clock reaches `stamp`.
     pub(crate) fn report_visible_at(&mut self, queue: &QueueKey, stamp: Millis) {
-        // All receives of an entry have the same time, and most have the same timeout.
+        // All receives of a batch have the same time, and most have the same timeout, so repetitions are left out.
         if let Some(Event::VisibleAt {
             queue: last,
             stamp: at,
@@ -152,7 +158,7 @@ impl Context<'_> {
 }
 
 impl State {
-    /// The state as stored in a snapshot, which is all of it (but for injected bugs).
+    /// The state that a snapshot stores. This is the whole state, unless a bug is injected.
     #[must_use]
     pub fn for_snapshot(mut self) -> State {
         if is_injected(Bug::SnapshotWithoutRequestIds) {
@@ -357,7 +363,8 @@ impl State {
         Outcome::Done
     }
 
-    /// Switches to the next rules. If they evaluate policies differently, the existing ones are marked.
+    /// Switches to the next rules version. If it evaluates access policies differently, the existing policies are
+    /// recorded as [legacy policies](crate::cluster::legacy_policies).
     pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
@@ -392,13 +399,13 @@ impl State {
         &self.topics
     }
 
-    /// Equal on two replicas if they hold the same state, and different otherwise (except for collisions).
+    /// A hash of the whole state, for comparing replicas. Equal states have equal hashes on every machine.
     pub fn hash(&self) -> u64 {
         stable_hash(self)
     }
 }
 
-/// Takes the data on the messages that this command sends from the front of the list.
+/// Takes the elements for the messages that this command sends from the front of `logged`.
 fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [LoggedMessage] {
     let (taken, rest) = logged
         .split_at_checked(command.new_messages())

@@ -1,4 +1,6 @@
 //! Fixtures for the tests of this crate and of the crates that use it. The server uses none of them.
+//!
+//! The [glossary](crate#glossary) explains *rules* and *stamp*.
 
 use bytes::Bytes;
 
@@ -139,8 +141,8 @@ impl LoggedState {
         self.apply(&batch).0.remove(0)
     }
 
-    /// Appends a batch to the log, applies it, and adds contents to the replies. Most batches leave all
-    /// messages packed.
+    /// Appends a batch to the log, applies it, and adds contents to the replies. After three of four batches, all
+    /// messages are packed into their compressed form, so that tests cover both forms.
     pub fn apply(&mut self, batch: &Batch) -> (Vec<Reply>, Vec<Event>) {
         let contents = contents_of(batch);
         let logged = batch.logged_at(locations_in(self.entries.len() as u64, &contents));
@@ -200,7 +202,8 @@ fn contents_of(batch: &Batch) -> Vec<Content> {
     contents.collect()
 }
 
-/// In this log, an offset is the index of a content.
+/// The locations of the contents of the entry `index`. In this log, an offset is the position of a content in the entry's
+/// list.
 fn locations_in(index: u64, contents: &[Content]) -> impl Iterator<Item = ContentLocation> {
     (0..)
         .zip(contents)

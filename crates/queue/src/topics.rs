@@ -1,4 +1,6 @@
 //! Topics with their attributes, tags and subscriptions.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 pub mod command;
 pub mod contract;
@@ -37,20 +39,20 @@ use crate::topics::subscription::Subscription;
 pub(crate) use fifo_topic::{Admission, TopicOrder};
 use resubscribe::EndedSubscription;
 
-/// The limit of AWS for an account.
+/// The maximum number of topics in one Raft group. It is the limit of AWS for an account.
 const MAX_TOPICS: usize = 100_000;
-/// The limit for one topic: a publish reaches all subscriptions in one step, which delays heartbeats.
+/// The maximum number of subscriptions of one topic. A publish reaches all of them in one step, which delays heartbeats.
 const MAX_SUBSCRIPTIONS: u64 = 1_000;
-/// The limit for all topics together, since the leader connects to each of them.
+/// The maximum number of HTTP endpoints of all topics in one Raft group, since its leader connects to each of them.
 const MAX_HTTP_ENDPOINTS: usize = 1_000;
-/// Two days, as in AWS.
+/// How long a token can confirm or restore a subscription: two days, as in AWS.
 const CONFIRMED_WITHIN: Seconds = Seconds(172_800);
-/// The limit for an access policy.
+/// The maximum size of an access policy, in bytes.
 const POLICY_BYTES: usize = 30_720;
-/// The limit of AWS.
+/// The maximum number of tags of a topic, as in AWS.
 const TAG_LIMIT: usize = 50;
 
-/// The default, in bytes.
+/// The default of the attribute `MaximumMessageSize`, in bytes.
 const MAXIMUM_MESSAGE_SIZE: usize = 262_144;
 /// The attribute that holds the access policy.
 const POLICY: &str = "Policy";
@@ -78,7 +80,9 @@ pub struct Topics {
 pub struct Topic {
     attributes: TopicAttributes,
     tags: Tags,
+    /// The number of current subscriptions.
     subscriptions: u64,
+    /// The number of subscriptions that have ended.
     unsubscribed: u64,
 }
 
@@ -86,19 +90,19 @@ pub struct Topic {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum TopicsPart {
     Topic(TopicKey, Arc<Topic>),
-    /// After its topic.
+    /// Follows the part of its topic.
     Subscription(TopicKey, SubscriptionId, Arc<Subscription>),
-    /// After its subscription.
+    /// The dead-letter queue of a subscription. Follows the part of that subscription.
     DeadLetterQueue(TopicKey, SubscriptionId, QueueKey),
-    /// After its subscription.
+    /// The endpoint of a subscription. Follows the part of that subscription.
     HttpEndpoint(TopicKey, SubscriptionId, Arc<HttpEndpoint>),
     /// The next sequence number of a FIFO topic.
     Order(TopicKey, u64),
-    /// After the sequence number of its topic.
+    /// A remembered deduplication id of a FIFO topic. Follows the `Order` of that topic.
     Accepted(TopicKey, Accepted),
-    /// After its topic. Since rules 6.
+    /// An ended subscription that can be restored. Follows the part of its topic. Since rules 6.
     Ended(Arc<EndedSubscription>),
-    /// After its active or ended subscription. Since rules 8.
+    /// The service's URL for an active or ended subscription. Follows the part of that subscription. Since rules 8.
     CalledAt(TopicKey, SubscriptionId, Arc<str>),
 }
 
@@ -143,7 +147,7 @@ impl TopicsPart {
 }
 
 impl Topics {
-    /// For snapshots: all topics, then all subscriptions, then further data of these, each in order.
+    /// The parts for a snapshot: all topics, then all subscriptions, then their further data, each in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = TopicsPart> + Send {
         let topics = self.by_key.into_iter();
         let subscriptions = self.subscriptions.into_iter();
@@ -391,7 +395,7 @@ impl Topics {
         Ok(())
     }
 
-    /// Unknown labels are ignored.
+    /// Removes a statement from the access policy. Unknown labels are ignored.
     fn remove_permission(&mut self, key: &TopicKey, label: &str) -> Result<(), TopicError> {
         match access_policy::without_statement(self.find(key)?.policy(), label) {
             Ok(policy) => self.set_attribute(key, POLICY, policy.as_ref()),

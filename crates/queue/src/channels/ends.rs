@@ -1,4 +1,9 @@
-//! Which items a later request must not overtake: it waits until each channel has delivered them.
+//! Finds the items in channels that a later request must not overtake.
+//!
+//! The result has an *end* for each receiving group: the number of the last such item, plus one. The leader holds the
+//! request until that group has acknowledged all items before the end.
+//!
+//! The [glossary](crate#glossary) explains *channel* and *spread queue*.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +13,7 @@ use crate::ids::{GroupId, QueueKey};
 use crate::state::State;
 
 impl Channels {
-    /// For each channel with such items, the number after the last one. Scans all items.
+    /// The end of each channel's items for which `is_wanted` is true. Scans all items.
     fn ends_of(&self, is_wanted: impl Fn(&Item) -> bool) -> BTreeMap<GroupId, u64> {
         let ends = self.outgoing.iter().filter_map(|(to, channel)| {
             let (last, _) = channel
@@ -23,14 +28,15 @@ impl Channels {
 }
 
 impl State {
-    /// For each channel that has items, the number after the last one.
+    /// For each channel that has items, the number of the last one plus one.
     pub fn channel_ends(&self) -> BTreeMap<GroupId, u64> {
         let channels = self.channels.outgoing.iter();
         let used = channels.filter(|(_, it)| it.first() < it.next);
         used.map(|(to, it)| (*to, it.next)).collect()
     }
 
-    /// The same for the channels that have messages for these message groups of a FIFO queue.
+    /// Like [`channel_ends`](Self::channel_ends), but only for the channels that have messages for these message groups
+    /// of a FIFO queue.
     pub fn channel_ends_of_groups(
         &self,
         queue: &QueueKey,
@@ -41,12 +47,12 @@ impl State {
         ends
     }
 
-    /// The same for all messages for a queue. Scans all items.
+    /// For each channel, the number of its last message for a queue, plus one. Scans all items.
     pub fn channel_ends_of_queue(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
         (self.channels).ends_of(|item| item.destinations().any(|it| **it == *queue))
     }
 
-    /// The same for the copies of a spread queue. Scans all items.
+    /// For each channel, the number of its last copy of a spread queue's settings, plus one. Scans all items.
     pub fn channel_ends_of_copies(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
         (self.channels).ends_of(|item| matches!(&item.kind, Kind::Copy(it) if it.0 == *queue))
     }

@@ -1,4 +1,6 @@
 //! Read-only views of the messages that wait in channels, and of the queues that use channels.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *channel*, *queue group*, *spread queue* and *stamp*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +36,7 @@ impl<'s> InChannel<'s> {
         Some(InChannel { message, since })
     }
 
-    /// The id that it had in its queue, or that its publisher was given.
+    /// The id that the message had in its queue, or that its publisher was given.
     pub fn id(self) -> MessageId {
         match self.message {
             Message::Transfer(transfer) => transfer.message.id(),
@@ -42,7 +44,7 @@ impl<'s> InChannel<'s> {
         }
     }
 
-    /// The name of its queue or topic.
+    /// The name of the queue or topic that the message comes from.
     pub fn origin(self) -> &'s str {
         match self.message {
             Message::Transfer(transfer) => &transfer.from.name,
@@ -50,7 +52,7 @@ impl<'s> InChannel<'s> {
         }
     }
 
-    /// The queues that it is for.
+    /// The queues that the message is for.
     pub fn destinations(self) -> impl Iterator<Item = &'s QueueKey> {
         let (one, many) = match self.message {
             Message::Transfer(transfer) => (Some(&*transfer.to), &[][..]),
@@ -59,18 +61,18 @@ impl<'s> InChannel<'s> {
         one.into_iter().chain(many.iter().map(|it| &*it.queue))
     }
 
-    /// Whether it has left this queue, or is for it.
+    /// Whether the message has left this queue, or is for it.
     pub fn concerns(self, queue: &QueueKey) -> bool {
         let has_left = matches!(self.message, Message::Transfer(it) if *it.from == *queue);
         has_left || self.destinations().any(|it| it == queue)
     }
 
-    /// The stamp of the entry that put it into the channel.
+    /// The stamp of the batch that put the message into the channel.
     pub fn since(self) -> Millis {
         self.since
     }
 
-    /// Where its content is stored in the log of the sending group.
+    /// Where the content is stored in the log of the sending group.
     pub fn content(self) -> ContentLocation {
         match self.message {
             Message::Transfer(transfer) => transfer.message.content(),
@@ -80,7 +82,7 @@ impl<'s> InChannel<'s> {
 }
 
 impl State {
-    /// The messages in all channels of this group. Those that have just arrived are among them until they are
+    /// The messages in all outgoing channels of this group. A message that has already arrived is among them until it is
     /// acknowledged.
     pub fn in_channels(&self) -> impl Iterator<Item = InChannel<'_>> {
         self.channels.items().filter_map(InChannel::of)
@@ -96,7 +98,7 @@ impl State {
         first.map(|(_, item)| item.appended_at).min()
     }
 
-    /// Whether a queue group has not acknowledged a copy of any queue.
+    /// Whether any change of a spread queue has not been acknowledged by all queue groups.
     pub fn has_any_pending_copies(&self) -> bool {
         !self.channels.copies.is_empty()
     }
@@ -123,7 +125,7 @@ impl State {
         pending
     }
 
-    /// The dead-letter queues in other groups, each with each of its sources in this one, in order.
+    /// The pairs of a dead-letter queue in another group and one of its source queues in this group, in order.
     pub fn dead_letter_queues_elsewhere(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
         let links = self.catalog.dead_letter_links();
         links.filter(|(target, source)| !self.is_home_of(target) && self.is_home_of(source))

@@ -1,4 +1,6 @@
 //! The items of a channel: messages that wait for delivery to another Raft group.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::sync::Arc;
 
@@ -12,23 +14,25 @@ use crate::spread::settings::QueueCopy;
 use crate::time::Millis;
 use crate::topics::published::{Published, Recipient};
 
-/// A message on its way to another group, or the copy of a spread queue. A message's content stays in the log of the sending group until it has arrived.
+/// An element of a channel: a message on its way to another group, or a change of a spread queue. The content of a
+/// message stays in the log of the sending group until it has arrived.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Item {
     pub(crate) kind: Kind,
-    /// The stamp of the entry that appended it.
+    /// The stamp of the batch that appended the item.
     pub(super) appended_at: Millis,
 }
 
-/// New variants go at the end.
+/// The payload of an item. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Kind {
     DeadLetter(Transfer),
-    /// By a move task, or by an operator.
+    /// A message that returns from a dead-letter queue, with its move task, or with `None` if an operator has moved it.
     Moved(Transfer, Option<MoveTaskId>),
-    /// One item for many queues, so that the receiving group writes the content once.
+    /// A published message with its recipients. One item serves many queues, so the receiving group stores the content
+    /// once.
     Published(Published, Vec<Recipient>),
-    /// From the home of a spread queue. Since rules 12.
+    /// A change of a spread queue, from its home. Since rules 12.
     Copy(Arc<(QueueKey, QueueCopy)>),
 }
 
@@ -36,7 +40,7 @@ pub(crate) enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Transfer {
     pub(crate) from: Arc<QueueKey>,
-    /// A message never returns to a later queue of the same name.
+    /// The id of the queue `from`, so that a refused message never returns to a later queue of the same name.
     pub(crate) from_id: QueueId,
     pub(crate) to: Arc<QueueKey>,
     pub(crate) message: Removed,
@@ -54,7 +58,7 @@ impl Item {
         }
     }
 
-    /// The FIFO queue and message group to which it returns if it is refused.
+    /// The FIFO queue and message group to which the message returns if it is refused.
     pub(super) fn message_group(&self) -> Option<(QueueId, Arc<str>)> {
         match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) if it.from.is_fifo() => {
@@ -64,7 +68,7 @@ impl Item {
         }
     }
 
-    /// Its topic and id, if it was published.
+    /// The topic and the id of the message, if it was published.
     pub fn publication(&self) -> Option<(&TopicKey, MessageId)> {
         match &self.kind {
             Kind::Published(published, _) => Some((&published.topic, published.id)),
@@ -79,7 +83,7 @@ impl Item {
         }
     }
 
-    /// The queues that it is for.
+    /// The queues that the message is for.
     pub(super) fn destinations(&self) -> impl Iterator<Item = &Arc<QueueKey>> {
         let (one, many) = match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) => (Some(&it.to), &[][..]),
@@ -89,7 +93,7 @@ impl Item {
         one.into_iter().chain(many.iter().map(|it| &it.queue))
     }
 
-    /// The message group of its message, as a FIFO queue sees it.
+    /// The message group of the message, or an empty string if it has none.
     pub(super) fn group(&self) -> &str {
         let group = match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) => it.message.group(),
@@ -119,7 +123,7 @@ impl Item {
         }
     }
 
-    /// The same with the content.
+    /// An upper estimate of the encoded size, including the content.
     pub(super) fn size_bytes(&self) -> usize {
         self.encoded_bytes() + self.content().map_or(0, |it| it.length as usize)
     }

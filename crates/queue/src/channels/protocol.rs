@@ -1,4 +1,6 @@
 //! The commands with which Raft groups set up channels, deliver items and acknowledge them.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::sync::Arc;
 
@@ -16,17 +18,17 @@ use crate::spread::{Settings, Spreading};
 pub enum GroupCommand {
     /// Tells a group which names it holds, before its first queue. Ignored after the first time.
     SetDirectory {
-        /// The group itself.
+        /// The id of the group that applies this command.
         group: GroupId,
-        /// The same in all groups.
+        /// The directory, which is the same in all groups.
         directory: Directory,
     },
     /// Removes the items that another group has taken or refused.
     Acknowledge(Acknowledgement),
-    /// A dead-letter queue that had refused a letter exists again, or is not needed any more.
+    /// Lets dead letters be sent again to a queue that had refused one. It exists again, or no queue uses it any more.
     QueueFound(QueueKey),
-    /// Advances the clock as far as that of the cluster's own group was advanced in all, in milliseconds. A repetition
-    /// adds nothing.
+    /// Advances the clock until its total advance, in milliseconds, is that of the cluster's own group. A repetition adds
+    /// nothing.
     FollowClock(u64),
     /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are
     /// bootstrapped: puts the directory into force. Ignored after the first time.
@@ -34,22 +36,23 @@ pub enum GroupCommand {
     /// Records the [revision](crate::cluster::access_keys::AccessKeys::revision) of the access keys that the leaders of
     /// this queue group must know. Since rules 11.
     RequireKeys {
-        /// The command is ignored unless this revision is recorded.
+        /// The revision that is recorded now. The command is ignored if it is another one.
         from: u64,
-        /// It is lower than `from` only after a recovery has set back the cluster's own group.
+        /// The new revision. It is lower than `from` only after a recovery has set back the cluster's own group.
         to: u64,
     },
-    /// In the cluster's own group: chooses which queues are spread by themselves. Since rules 12, like the next ones.
+    /// In the cluster's own group: chooses which queues are spread automatically. Since rules 12, like all later
+    /// variants.
     SetSpreading(Spreading),
-    /// The same unless it has been chosen before, as a node proposes it from its options.
+    /// Like `SetSpreading`, but ignored if a choice has been made. A node proposes it from its options.
     InitSpreading(Spreading),
-    /// At the home of a queue: gives it a partition in every queue group, unless it has them.
+    /// At the home of a queue: spreads the queue, unless it is spread already.
     Spread(QueueKey),
-    /// At the home of a spread FIFO queue: no message of other partitions has been here for five minutes. Since
-    /// rules 14, it is repeated when the home has nothing left to forward.
+    /// At the home of a spread FIFO queue: ends the hand-over, once the home has had no messages of other owners for five
+    /// minutes. Since rules 14, it is repeated when the home has nothing left to forward.
     EndHandOver(QueueKey, QueueId),
-    /// At the home of a queue on which the groups disagree after a recovery, with the settings of a partition. Since
-    /// rules 13 also in a group that lacks its partition.
+    /// Makes the groups agree on a spread queue again after a recovery. It is applied at the home, and carries the
+    /// settings of a partition, if one exists. Since rules 13, it also restores a missing partition in another group.
     RestoreSpread(QueueKey, Option<Settings>),
 }
 
@@ -81,7 +84,8 @@ pub struct Delivery<C = Content> {
     pub rules: RulesVersion,
     /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
     pub first: u64,
-    /// A message has no content if no node can read it, and is then refused. Copies of spread queues never have one.
+    /// The items with their contents. A message has no content if no node can read it, and is then refused. Changes of
+    /// spread queues never have one.
     pub items: Vec<(Arc<Item>, Option<C>)>,
 }
 
@@ -111,7 +115,7 @@ impl<C> Delivery<C> {
         self.items.iter().map(|(item, _)| item.size_bytes()).sum()
     }
 
-    /// Keeps the first items, up to the one with which it reaches this size.
+    /// Keeps the first items, up to and including the one with which the delivery reaches `bytes`.
     pub fn truncate(&mut self, bytes: usize) {
         let mut before = 0;
         self.items.retain(|(item, _)| {
@@ -121,19 +125,19 @@ impl<C> Delivery<C> {
         });
     }
 
-    /// The queues that its messages are for, some of them repeatedly.
+    /// The queues that the messages are for. A queue may be returned more than once.
     pub fn destinations(&self) -> impl Iterator<Item = &QueueKey> {
         let items = self.items.iter();
         items.flat_map(|(item, _)| item.destinations().map(Arc::as_ref))
     }
 
-    /// Whether an item is the copy of a spread queue, for whose acknowledgement a client may wait.
+    /// Whether an item is a change of a spread queue, for whose acknowledgement a client may wait.
     pub fn has_copies(&self) -> bool {
         self.items.iter().any(|(item, _)| item.content().is_none())
     }
 
-    /// Whether a message of a topic lacks its content. Other refused messages return to their queues, but this one may
-    /// be lost.
+    /// Whether a published message lacks its content, and so will be refused. Other refused messages return to their
+    /// queues, but a published one has none, and may be lost.
     pub fn lacks_published_content(&self) -> bool {
         let mut items = self.items.iter();
         items.any(|(item, content)| content.is_none() && item.publication().is_some())
@@ -145,24 +149,26 @@ impl<C> Delivery<C> {
 pub struct Acknowledgement {
     /// The receiving group.
     pub by: GroupId,
-    /// The number after the last item of the delivery.
+    /// The number of the last item of the delivery, plus one.
     pub end: u64,
-    /// In order. All else was taken.
+    /// The refusals, in the order of their items. Everything else was taken.
     pub refused: Vec<Refusal>,
 }
 
-/// A queue did not take an item: it does not exist, rejects the message, or passes it on.
+/// Says that a queue did not take an item: the queue does not exist, rejects the message, or passes it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Refusal {
+    /// The number of the item in its channel.
     pub(super) item: u64,
-    /// The position of the queue in the item. Only a message of a topic has several.
+    /// The index of the queue among the item's recipients. Only a published message has several.
     pub(super) recipient: u32,
     /// Whether the home of a spread FIFO queue has left the message to the owner of its message group. Since rules 13.
     pub(super) is_passed_on: bool,
 }
 
-/// Shares a number with the recipient, so that other refusals have the encoding of earlier formats.
+/// The bit that encodes `is_passed_on` in the number of the recipient, so that other refusals keep the encoding of
+/// earlier formats.
 const PASSED_ON: u64 = 1 << u32::BITS;
 
 impl From<(u64, u64)> for Refusal {

@@ -1,4 +1,6 @@
 //! The receiving end of channels: each item is offered to its queues once, however often it is delivered.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *home*, *recovery*, *rules* and *stamp*.
 
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -30,6 +32,7 @@ impl State {
         let mut end = delivery.first;
         for (item, content) in &delivery.items {
             let logged = content.as_ref().and_then(|_| logged.next());
+            // After a recovery, the sender may use a number again. The stamp shows that such an item is new.
             let is_later =
                 item.appended_at > channel.latest && !is_injected(Bug::NumbersReusedAfterRecovery);
             if end >= channel.next || is_later || is_injected(Bug::ChannelRepeats) {
@@ -60,7 +63,8 @@ impl State {
         }))
     }
 
-    /// Returns what each of its queues has done with it.
+    /// Offers an item to its queues, and returns what each has done with it. `logged` is `None` if the item has no
+    /// content.
     fn take_item(
         &mut self,
         item: &Item,
@@ -68,7 +72,7 @@ impl State {
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> Vec<Offered> {
-        // Under earlier rules, the home sends on what it does not keep.
+        // Before rules 13, a home forwards the messages that belong to other owners itself, instead of passing them on.
         let forwards =
             !self.cluster.rules.deliver_to_owners() || is_injected(Bug::HomeForwardsLetters);
         match (&item.kind, logged) {
@@ -109,7 +113,8 @@ impl State {
         }
     }
 
-    /// Adds a dead letter or a moved message to its queue, unless that passes it on.
+    /// Adds a dead letter or a moved message to its queue. If it belongs to another owner, it is forwarded or passed on
+    /// instead.
     fn take_transfer(
         &mut self,
         kind: &Kind,
@@ -123,7 +128,7 @@ impl State {
         let group = transfer.message.group().unwrap_or_default();
         let added = match self.passes_on(to, transfer.message.group()) {
             Some(owner) if forwards || self.channels.still_forward(owner, to, group) => {
-                // A move task is one of the sending group, which counts the message as moved now.
+                // The task belongs to the sending group, which counts the message as moved now, so it is not forwarded.
                 let kind = if is_dead_letter {
                     Kind::DeadLetter(transfer)
                 } else {

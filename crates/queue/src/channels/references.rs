@@ -1,7 +1,10 @@
 //! Commands that refer to a second queue: redrive policies, subscriptions and move tasks.
 //!
-//! A group checks only its own queues when it applies a command. The router has the other groups check theirs before,
-//! without a log entry. A queue may therefore be gone by the time the command is applied, as it may be a moment later.
+//! A group can check only its own queues when it applies a command. So the router first asks the other groups to check
+//! theirs, without a log entry. Such a queue may be deleted before the command is applied. That does no harm, since it
+//! could just as well be deleted a moment afterwards.
+//!
+//! The [glossary](crate#glossary) explains *partition*, *queue group*, *router*, *spread queue* and *stamp*.
 
 use crate::command::{Command, CommandError, Outcome, Reply};
 use crate::ids::QueueKey;
@@ -12,7 +15,7 @@ use crate::topics::command::{SubscriptionChange, TopicCommand, TopicError};
 use crate::topics::endpoint::{Endpoint, Token};
 
 impl Command {
-    /// Whether other groups than its own may have a say in the command.
+    /// Whether the command needs checks or data from groups other than the one that executes it.
     pub fn spans_groups(&self) -> bool {
         self.limit_across_groups().is_some()
             || matches!(self, Command::StartMessageMoveTask { .. })
@@ -30,7 +33,8 @@ impl Command {
         }
     }
 
-    /// The queues to which the command will let messages go.
+    /// The queues to which the command will let messages go: a dead-letter queue, a subscriber, or the destination of a
+    /// move.
     pub fn referenced_queues(&self) -> Vec<&QueueKey> {
         match self {
             Command::CreateQueue {
@@ -65,12 +69,17 @@ impl Command {
 }
 
 impl State {
-    /// Checks what a command requires of the queues of this group, wherever it will be applied. For a move task, the
-    /// reply names a queue of this group whose dead letters go to its source, if there is one. A confirmation requires
-    /// its token.
+    /// Checks, without a log entry, what a command requires of this group, wherever it will be applied.
     ///
-    /// For spread queues, `GetQueueUrl` fails with `IsSpread`, a send returns the duplicates that this partition knows,
-    /// and a receive returns `Exists` if its attempt id is known here. A purge must be past the cooldown at `stamp`.
+    /// | command | result |
+    /// |---|---|
+    /// | CreateQueue, SetQueueAttributes | fails if its dead-letter queue belongs here, and is missing or unsuitable |
+    /// | StartMessageMoveTask | checks its queues, and names a queue here whose dead letters go to the source, if any |
+    /// | ConfirmSubscription | fails if the token is unknown here |
+    /// | GetQueueUrl | fails with `IsSpread` if the queue is spread |
+    /// | PurgeQueue | fails if the cooldown has not ended at `stamp` |
+    /// | SendMessages to a spread queue | the replies to the duplicates that this partition knows |
+    /// | ReceiveMessages | `Exists` if its attempt id is known here |
     pub fn check_references(&self, command: &Command, stamp: Millis) -> Reply {
         let token = command.confirmation_token();
         if token.is_some_and(|token| self.topics.topic_of_token(token).is_none()) {

@@ -1,4 +1,7 @@
-//! The commands of a queue group about itself, and the replies that wait for channels.
+//! Applies the commands that nodes propose about a queue group, checks that commands have reached the right group, and
+//! marks the replies that must wait for channels.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +52,8 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// Names in use stay here. So do those of recently deleted queues, which cannot be created again yet.
+    /// Puts the directory into force in the cluster's own group. Existing queues and topics stay in this group. So do the
+    /// names of recently deleted queues, whose cooldown only this group knows.
     fn begin_directory(&mut self) {
         let Some(queue_groups) = self.members.finish_bootstrap() else {
             return;
@@ -79,14 +83,16 @@ impl State {
             && !is_injected(Bug::DirectoryDisagrees)
     }
 
-    /// Only the home changes the settings of a spread queue.
+    /// Whether this group may execute the command as a guest, on its partition of a spread queue. Only the home changes
+    /// the settings.
     fn is_for_own_partition(&self, command: &Command) -> bool {
         !command.is_copied()
             && !matches!(command, Command::CreateQueue { .. })
             && command.queue().is_some_and(|queue| self.is_guest(queue))
     }
 
-    /// Whether this is a ConfirmSubscription whose token is here. That decides, whichever topic the request names.
+    /// Whether this is a ConfirmSubscription whose token this group knows. The token decides, whichever topic the request
+    /// names.
     fn confirms_own_subscription(&self, command: &Command) -> bool {
         let token = command.confirmation_token();
         token.is_some_and(|token| {
@@ -101,7 +107,8 @@ impl State {
 }
 
 impl Sending<ContentLocation> {
-    /// Wraps the outcome of a client's command if these events of it show that it has appended items.
+    /// Wraps the outcome of a client's command in [`Outcome::Sending`] if its `events` show that it has appended items to
+    /// channels.
     pub(crate) fn around(
         outcome: Outcome<ContentLocation>,
         command: &Command,

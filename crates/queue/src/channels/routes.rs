@@ -1,4 +1,4 @@
-//! Which channel a message takes.
+//! Chooses the channel for a message, so that the messages of a FIFO message group stay in order.
 //!
 //! A message begins in its *origin*: the group of its topic, or of the queue that it leaves. Most messages go to the *home*
 //! of their queue, and stay there. Those of a spread FIFO queue must reach the *owner* of their message group, in order.
@@ -13,7 +13,7 @@
 //! Each channel keeps its order. So a message can overtake an earlier one of its origin only by taking another way. These
 //! are the places where the earlier one can be, and what keeps the later one behind it:
 //!
-//! | the earlier message is | the later one |
+//! | case: the earlier message is | the later message |
 //! |---|---|
 //! | 1. in the queue at home | does not go straight during the hand-over, and the home keeps it too |
 //! | 2. in the channel from the origin to the home | does not go straight |
@@ -21,6 +21,8 @@
 //! | 4. in the channel from the home to the owner | does not go straight until the home has stopped forwarding, and the home forwards it too |
 //!
 //! Rules 13 lack the first half of case 4, which only arises after rules 12. An upgrade therefore skips them.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -52,7 +54,8 @@ impl Channels {
         has_message_group(&self.ordered, to, queue, message_group)
     }
 
-    /// Case 4 at the home: whether it still forwards an earlier message of this message group.
+    /// Whether this group, as the home, still forwards an earlier message of this message group to its owner (case 4
+    /// above).
     pub(super) fn still_forward(
         &self,
         owner: GroupId,
@@ -81,6 +84,7 @@ impl State {
         (next != self.channels.group).then_some(next)
     }
 
+    /// Whether a message may skip the home and go straight to its owner, because it cannot overtake an earlier one.
     fn may_go_straight(&self, home: GroupId, queue: &QueueKey, message_group: &str) -> bool {
         // The cluster's own group has no partition, and may still know a deleted queue when its name is used again.
         let Some(spread) = self.spread_of(queue).filter(|_| self.is_guest(queue)) else {
@@ -90,7 +94,7 @@ impl State {
         let home_may_forward = self.cluster.rules.wait_for_forwarding_home()
             && !spread.has_stopped_forwarding()
             && !is_injected(Bug::UpgradeOvertakesHome);
-        // Cases 1 to 4.
+        // Cases 1 to 4 of the table at the top of this file.
         let could_overtake = spread.is_handing_over
             || is_in_channel_to(home)
             || is_in_channel_to(self.channels.group)
@@ -100,8 +104,8 @@ impl State {
             && !is_injected(Bug::OwnerNotAwaited)
     }
 
-    /// Whether the home can tell the origins that case 4 is over. It begins to forward no other message group, so that
-    /// stays true.
+    /// Whether the home of a spread FIFO queue can announce that it has delivered all messages that it forwarded under
+    /// rules 12. It never begins to forward another message group, so the announcement stays true.
     pub fn can_stop_forwarding(&self, queue: &QueueKey) -> bool {
         let Channels {
             outgoing,
@@ -116,12 +120,12 @@ impl State {
             && !outgoing.keys().any(|to| has_queue(forwarded, *to, queue))
     }
 
-    /// Whether this is a spread FIFO queue whose messages the origin carries all the way.
+    /// Whether this is a spread FIFO queue whose messages the origin itself delivers to their owners.
     fn delivers_to_owners(&self, queue: &QueueKey) -> bool {
         queue.is_fifo() && self.cluster.rules.deliver_to_owners() && self.spread_of(queue).is_some()
     }
 
-    /// The owner of a message group of such a queue.
+    /// The owner of a message group, if the origin itself delivers this queue's messages to their owners.
     fn owner_in(&self, queue: &QueueKey, message_group: &str) -> Option<GroupId> {
         self.delivers_to_owners(queue)
             .then(|| self.directory().owner_of(message_group))
@@ -136,8 +140,9 @@ impl State {
         self.channels.is_full(next) || owner.is_some_and(|it| self.channels.is_full(it))
     }
 
-    /// Whether the dead letters of a queue may need a full channel to the owner of their message group. That of a guest's
-    /// letters is the guest itself. A channel that other queues have filled takes the letters of one more receive.
+    /// Whether dead letters from `source` may need a channel to an owner of `target` that is full and already has
+    /// messages for `target`. So a channel that only other queues have filled takes the dead letters of one more receive.
+    /// A guest owns the message groups of its own dead letters, so only its channel to itself matters.
     pub(crate) fn may_fill_owners(&self, source: &QueueKey, target: &QueueKey) -> bool {
         let channels = &self.channels;
         let mut full = channels.outgoing.iter().filter(|(_, it)| it.is_full());

@@ -1,4 +1,6 @@
 //! The sending end of channels: items are appended, read for a delivery, and removed when they are acknowledged.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *queue group* and *spread queue*.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -30,13 +32,14 @@ impl State {
         context.events.push(Event::Appended { to, end });
     }
 
-    /// What the leader sends to a group next; `None` if nothing waits. The items before `taken` are left out: the
-    /// leader knows that none of them was refused, although they are not acknowledged yet.
+    /// The next delivery to the group `to`, or `None` if no item waits. Items below the number `taken` are left out: the
+    /// leader knows that the receiver took them all, although the acknowledgement is not in this group's log yet.
     pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentLocation>> {
         let channel = self.channels.outgoing.get(&to)?;
         let first = channel.first().max(taken);
         let (mut bytes, mut items) = (0, Vec::new());
-        // A group without disk space takes a delivery only if it has no messages.
+        // A group without disk space takes a delivery only if it has no messages. So if the first item is a change of a
+        // spread queue, the delivery ends before the next message.
         let only_copies = channel.items.get(&first)?.content().is_none();
         for (_, item) in channel.items.range_from(Bound::Included(first)) {
             if only_copies && item.content().is_some() {
@@ -70,14 +73,14 @@ impl State {
         self.channels.messages()
     }
 
-    /// Dead-letter queues of other groups that have refused a letter, and whether a queue still names each. The leader
-    /// looks for those from time to time, and has the others forgotten.
+    /// The dead-letter queues in other groups that have refused a dead letter, each with whether a queue here still uses
+    /// it. From time to time, the leader checks whether the used ones exist again, and has the unused ones forgotten.
     pub fn missing_dead_letter_queues(&self) -> impl Iterator<Item = (&QueueKey, bool)> {
         let missing = self.channels.missing.iter();
         missing.map(|queue| (queue, self.catalog.is_dead_letter_queue(queue)))
     }
 
-    /// Items that an earlier acknowledgement has removed are not found again, so it may come twice.
+    /// Removes the acknowledged items from their channel. A repeated acknowledgement finds none, and so has no effect.
     pub(super) fn acknowledge(&mut self, answer: &Acknowledgement, context: &mut Context<'_>) {
         let mut fan_out = FanOut::after(0);
         while let Some((number, item)) = self.channels.remove_before(answer.by, answer.end) {
@@ -90,7 +93,8 @@ impl State {
         }
     }
 
-    /// Sends on or returns what the queues of an acknowledged item have not taken.
+    /// Completes an acknowledged item. A message that was passed on goes to its owner. A refused message returns to its
+    /// queue or, if it was published, goes to the dead-letter queue of its subscription.
     fn settle(
         &mut self,
         item: &Item,

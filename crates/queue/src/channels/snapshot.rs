@@ -1,4 +1,6 @@
 //! Channels in snapshots.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *queue group* and *rules*.
 
 use std::sync::Arc;
 
@@ -13,18 +15,20 @@ const PINNED_NAMES_PER_PART: usize = 1_000;
 /// A part of a snapshot, smaller than a chunk. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ChannelsPart {
-    /// The group itself, and the number of queue groups.
+    /// The id of this Raft group, and the number of queue groups.
     Directory(GroupId, u32),
-    /// Some pinned names of the directory.
+    /// Up to 1,000 hashes of the names that stay in the cluster's own group.
     PinnedNames(Vec<u64>),
-    /// With the number of its first item.
+    /// Begins the channel to a group, with the number of its first item.
     Outgoing(GroupId, u64),
     /// The next item of a channel.
     Item(GroupId, Arc<Item>),
     Incoming(GroupId, Incoming),
+    /// A dead-letter queue in another group that has refused a dead letter.
     Missing(QueueKey),
+    /// A purged queue, and its first message key after the purge.
     PurgedBelow(QueueId, MessageKey),
-    /// Since rules 11.
+    /// The revision of the access keys that a leader of this group must know. Since rules 11.
     RequiredKeys(u64),
 }
 
@@ -52,7 +56,7 @@ impl ChannelsPart {
 }
 
 impl Channels {
-    /// There are no parts in a cluster with one group.
+    /// The parts for a snapshot. There are none in a cluster with one group.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = ChannelsPart> + Send {
         let directory = ChannelsPart::Directory(self.group, self.directory.queue_groups);
         let directory = self.are_used().then_some(directory);
@@ -93,6 +97,7 @@ impl Channels {
                 self.outgoing.insert(to, Outgoing::beginning_at(first));
             }
             ChannelsPart::Item(to, item) => {
+                // The channel must exist, and its next number must not overflow.
                 self.outgoing.get(&to)?.next.checked_add(1)?;
                 self.append(to, item);
             }

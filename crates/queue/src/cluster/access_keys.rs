@@ -1,6 +1,10 @@
-//! Access keys of clients, and secrets of the cluster itself, such as the key that signs notifications. The state
-//! holds no plaintext secrets: each is encrypted ("sealed") with a data key, which is stored here as well, wrapped by
-//! each cluster key that was ever in use.
+//! Access keys of clients, and secrets of the cluster itself, such as the key that signs notifications.
+//!
+//! The state holds no plaintext secrets. It uses envelope encryption: each secret is encrypted ("sealed") with one data
+//! key, and the data key is stored here encrypted ("wrapped") by the cluster key, which is not in the state. A new
+//! cluster key only adds another wrapped copy of the data key, so the secrets need not be encrypted again.
+//!
+//! The [glossary](crate#glossary) explains *notification*, *queue group*, *queue time* and *rules*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +15,11 @@ use crate::command::outcome::Outcome;
 use crate::message::ContentLocation;
 use crate::time::Millis;
 
-/// More than a large organisation needs.
+/// The maximum number of access keys, which is more than a large organisation needs.
 const MAX_KEYS: usize = 10_000;
-/// Cluster keys for which a wrapped key is kept. The oldest are dropped.
+/// The maximum number of wrapped copies of the data key, one for each cluster key. The oldest is dropped.
 const MAX_WRAPPED_KEYS: usize = 8;
-/// Secrets of the cluster: one for each purpose.
+/// The maximum number of secrets of the cluster, each of which serves one purpose.
 const MAX_SECRETS: usize = 64;
 
 /// A stored access key.
@@ -23,13 +27,13 @@ const MAX_SECRETS: usize = 64;
 pub struct StoredKey {
     /// The name of the user, for policies.
     pub user: String,
-    /// The account: twelve digits.
+    /// The AWS account: twelve digits.
     pub account: String,
     /// The secret, encrypted with the key in [`AccessKeys::wrapped_keys`].
     pub sealed_secret: Vec<u8>,
     /// Whether the key is active.
     pub status: KeyStatus,
-    /// On the clock of the queues.
+    /// When the key was created, in the queue time.
     pub created_at: Millis,
 }
 
@@ -145,11 +149,11 @@ pub(crate) enum AccessKeysPart {
     WrappedKeys(Vec<Vec<u8>>),
     Key(String, Arc<StoredKey>),
     RequiresSignatures,
-    /// Since rules 6.
+    /// A secret of the cluster, with its name. Since rules 6.
     Secret(String, Vec<u8>),
     /// The policy of the access key with this id. Since rules 6.
     Policy(String, Arc<str>),
-    /// Since rules 11.
+    /// The number of changes. Since rules 11.
     Revision(u64),
 }
 
@@ -181,7 +185,8 @@ impl AccessKeys {
             .map(|(id, key)| (id.as_str(), key.as_ref()))
     }
 
-    /// Increases with each change, so that a queue group can tell an outdated copy from a current one.
+    /// The number of changes since rules 11. A queue group uses it to tell an outdated copy of the access keys from a
+    /// current one.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -219,14 +224,14 @@ impl AccessKeys {
                 return Ok(Outcome::AccessKey(Box::new(key)));
             }
             AccessKeyCommand::RequireSignatures => self.requires_signatures = true,
-            // Two nodes can propose this at the same time.
+            // Two nodes can propose a key at the same time, and the first one wins.
             AccessKeyCommand::InitWrappedKey { wrapped_key } => {
                 if self.wrapped_keys.is_empty() {
                     self.wrapped_keys.push(wrapped_key.clone());
                 }
                 return Ok(Outcome::WrappedKeys(self.wrapped_keys.clone()));
             }
-            // The same applies here.
+            // Two nodes can propose a secret at the same time, and the first one wins.
             AccessKeyCommand::InitSecret { name, sealed } => {
                 let in_force = match self.secrets.get(name) {
                     Some(earlier) => earlier,
@@ -280,7 +285,7 @@ impl AccessKeys {
         Ok(())
     }
 
-    /// For snapshots, in order.
+    /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = AccessKeysPart> + Send {
         let wrapped_keys = (!self.wrapped_keys.is_empty())
             .then_some(AccessKeysPart::WrappedKeys(self.wrapped_keys));

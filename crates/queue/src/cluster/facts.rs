@@ -1,16 +1,19 @@
 //! Facts about the cluster that are stored among its secrets, although they are not confidential. Each is set once, and
 //! the first value wins. Releases that do not know a fact keep it like any other secret.
+//!
+//! The [glossary](crate#glossary) explains *recovery*.
 
 use super::access_keys::{AccessKeyCommand, AccessKeys};
 use crate::state::hash::stable_hash;
 
+/// The name under which the cluster id is stored.
 const CLUSTER_ID: &str = "founding";
 /// The sorted hashes of the URLs that were subscribed in the backup from which the cluster was restored.
 const PAUSED_WEBHOOKS: &str = "paused webhooks";
 const WEBHOOKS_RESUMED: &str = "webhooks resumed";
 const WAS_REPLICATED: &str = "was replicated";
 
-/// The copies that each group needs to tolerate the loss of a node.
+/// The number of replicas that each Raft group needs to tolerate the loss of a node.
 pub const SAFE_COPIES: usize = 3;
 
 impl AccessKeyCommand {
@@ -19,12 +22,12 @@ impl AccessKeyCommand {
         fact(CLUSTER_ID, &id.to_be_bytes())
     }
 
-    /// Lets a restored cluster call the HTTP endpoints of its original.
+    /// Lets a cluster that was restored from a backup call the HTTP endpoints that were subscribed in that backup.
     pub fn resume_webhooks() -> AccessKeyCommand {
         fact(WEBHOOKS_RESUMED, &[])
     }
 
-    /// Records that the cluster had [`SAFE_COPIES`], before a recovery takes some away.
+    /// Records that the cluster had [`SAFE_COPIES`] replicas, before a recovery removes voters.
     pub fn note_replication() -> AccessKeyCommand {
         fact(WAS_REPLICATED, &[])
     }
@@ -53,12 +56,13 @@ impl AccessKeys {
         self.secret(WAS_REPLICATED).is_some()
     }
 
-    /// The number of URLs that this cluster must not call, because they belong to its original.
+    /// The number of URLs that this cluster must not call, because they were subscribed in the backup from which it was
+    /// restored. The original cluster may still call them.
     pub fn paused_webhooks(&self) -> usize {
         self.paused_hashes().len()
     }
 
-    /// Whether this is one of these URLs.
+    /// Whether this URL is one of the [paused](Self::paused_webhooks) ones.
     pub fn is_webhook_paused(&self, url: &str) -> bool {
         let paused = self.paused_hashes();
         !paused.is_empty() && paused.binary_search(&hash_of(url)).is_ok()

@@ -1,10 +1,13 @@
-//! Policies that were set under earlier rules. Under the current ones, such a policy could grant access that it denied
-//! before, so it is marked until it is set again.
+//! Access policies that were set under earlier rules. Under the current rules, such a policy could grant access that it
+//! denied before. So the state lists the policies that exist when the rules are raised. A listed, or *marked*, policy is
+//! evaluated in a compatible way until it is set again.
 //!
 //! | set before | what was different | how the policy is evaluated |
 //! |---|---|---|
 //! | rules 8 | requests had fewer condition keys | with both sets of keys |
 //! | rules 10 | all ARNs had the partition `aws`, and variables had no default values | as it was then |
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition*, *rules* and *spread queue*.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +21,7 @@ use crate::queues::catalog::Catalog;
 use crate::topics::Topics;
 use crate::topics::command::TopicCommand;
 
-/// The owner of a policy.
+/// The queue, topic or access key to which a policy belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum PolicyOf<'p> {
@@ -28,7 +31,7 @@ pub enum PolicyOf<'p> {
     AccessKey(&'p str),
 }
 
-/// Owners of the policies from before one version of the rules. Clones share them.
+/// The queues, topics and access keys whose policies were set before one version of the rules. Clones share the lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LegacyPolicies(Arc<Owners>);
 
@@ -108,7 +111,7 @@ impl LegacyPolicies {
         }
     }
 
-    /// Gives the partition of a spread queue the mark that its home has.
+    /// Marks or unmarks the policy of a spread queue, so that a partition evaluates it as its home does.
     pub(crate) fn mark_queue(&mut self, queue: &QueueKey, is_legacy: bool) {
         if is_legacy {
             Arc::make_mut(&mut self.0).queues.insert(queue.clone());
@@ -117,7 +120,7 @@ impl LegacyPolicies {
         }
     }
 
-    /// For snapshots, in order.
+    /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = LegacyPoliciesPart> + Send {
         let Owners {
             queues,

@@ -1,5 +1,7 @@
-//! The nodes of the cluster, their addresses and roles. The leader changes Raft's membership step by step until it
-//! matches. Ids are never reused, so removed nodes can be recognized.
+//! The nodes of the cluster, with their addresses and the roles that they should have. The leader changes Raft's
+//! membership step by step until it matches these roles. Ids are never reused, so removed nodes can be recognized.
+//!
+//! The [glossary](crate#glossary) explains *queue group* and *rules*.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +12,10 @@ use crate::command::outcome::Outcome;
 use crate::directory::MAX_QUEUE_GROUPS;
 use crate::message::ContentLocation;
 
-/// The limit for nodes. Each has a copy of the cluster's own group, whose leader serves them all.
+/// The maximum number of nodes. Each has a replica of the cluster's own group, whose leader must serve them all.
 pub const MAX_MEMBERS: usize = 32;
-/// How many removed nodes are reported. Older ones are rejected without learning that they were removed.
+/// The maximum number of removed nodes that are reported. Nodes with lower ids are rejected without learning that they
+/// were removed.
 const MAX_REMOVED: usize = 1000;
 
 /// The zone and addresses of a node.
@@ -29,9 +32,9 @@ pub struct NodeAddresses {
 /// The role that a node should have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum NodeRole {
-    /// It votes, and its copy counts towards the majority.
+    /// The node votes, and its replica counts towards the majority.
     Voter,
-    /// It has a copy of all data, and can be promoted to a voter.
+    /// The node has a replica but no vote, and can be promoted to a voter.
     Learner,
     /// A learner that must not be promoted, because it is about to be stopped.
     Drained,
@@ -43,7 +46,7 @@ pub enum NodeRole {
 pub struct Member {
     pub addresses: NodeAddresses,
     pub wanted: NodeRole,
-    /// A random id of its disk. `None` for the initial nodes of the cluster.
+    /// A random id of the node's disk. `None` for the initial nodes of the cluster.
     pub disk: Option<u128>,
 }
 
@@ -61,7 +64,7 @@ pub enum MemberCommand {
     },
     /// Adds a new node as a learner, and returns its id.
     Join {
-        /// The id of its disk. A second request for the same disk returns the same node id.
+        /// The id of the node's disk. A second request for the same disk returns the same node id.
         disk: u128,
         addresses: NodeAddresses,
     },
@@ -69,14 +72,14 @@ pub enum MemberCommand {
     Move { node: u64, addresses: NodeAddresses },
     /// Changes the roles of several nodes atomically.
     Change {
-        /// The [revision](Members::revision) on which the change is based. It fails if there is a newer one.
+        /// The [revision](Members::revision) on which the change is based. The command fails if there is a newer one.
         revision: u64,
         /// New roles by node id. `None` removes the node for good.
         wanted: Vec<(u64, Option<NodeRole>)>,
     },
     /// Sets the [placement](Members::placement). The first one decides the number of queue groups. Since rules 9.
     Place {
-        /// The [revision](Members::revision) on which it is based. It fails if there is a newer one.
+        /// The [revision](Members::revision) on which the placement is based. The command fails if there is a newer one.
         revision: u64,
         placement: Placement,
     },
@@ -163,7 +166,7 @@ impl MembersPart {
 }
 
 impl Members {
-    /// Unknown members, with queue groups that exist already.
+    /// The members of a restored cluster: its nodes are not recorded yet, but its queue groups exist with this placement.
     pub(crate) fn placing(placement: Placement) -> Members {
         Members {
             placement,
@@ -176,7 +179,7 @@ impl Members {
         &self.nodes
     }
 
-    /// Empty in a cluster without queue groups.
+    /// The voters that each queue group should have. Empty in a cluster without queue groups.
     pub fn placement(&self) -> &Placement {
         &self.placement
     }
@@ -186,7 +189,7 @@ impl Members {
         self.is_bootstrapping
     }
 
-    /// Returns the number of queue groups, unless there are none.
+    /// Ends the bootstrap of the queue groups, and returns their number. `None` if no bootstrap is in progress.
     pub(crate) fn finish_bootstrap(&mut self) -> Option<u32> {
         std::mem::take(&mut self.is_bootstrapping).then(|| self.revision += 1)?;
         u32::try_from(self.placement.len()).ok()
@@ -340,7 +343,7 @@ impl Members {
         }
     }
 
-    /// For snapshots, in order.
+    /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MembersPart> + Send {
         let head = self.are_known().then_some(MembersPart::Head {
             last_id: self.last_id,

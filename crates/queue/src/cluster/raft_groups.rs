@@ -1,4 +1,7 @@
-//! The members of a Raft group, and how it continues after a recovery. Nodes report them, and operators plan with them.
+//! The members of a Raft group, and how the group continues after a recovery. Nodes report these types, and the tools of
+//! operators plan with them.
+//!
+//! The [glossary](crate#glossary) explains *recovery*.
 
 use std::collections::BTreeSet;
 
@@ -74,7 +77,7 @@ impl GroupMembers {
         }
     }
 
-    /// Whether the nodes for which this is true are a majority.
+    /// Whether the nodes for which `is_with_them` is true are a majority of each set of voters.
     pub fn is_majority(&self, is_with_them: impl Fn(u64) -> bool) -> bool {
         let decides = |voters: &BTreeSet<u64>| {
             let with_them = voters.iter().filter(|node| is_with_them(**node));
@@ -84,7 +87,7 @@ impl GroupMembers {
     }
 }
 
-/// How a group continues from one replica.
+/// The parameters with which a recovery restarts a Raft group from one of its replicas.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Continuation {
     /// The highest term of the group that any node knows.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u8, String)>", into = "Vec<(u8, String)>")]
 pub struct Requester {
-    /// Twelve digits.
+    /// The AWS account: twelve digits.
     pub account: String,
     /// The access key id in the request.
     pub principal: Option<String>,
@@ -71,6 +71,7 @@ impl VerifiedIdentity {
     }
 }
 
+// The numbers of the fields in the encoding.
 const ACCOUNT: u8 = 0;
 const PRINCIPAL: u8 = 1;
 const ADDRESS: u8 = 2;
@@ -80,7 +81,7 @@ const USER_AGENT: u8 = 5;
 const REFERER: u8 = 6;
 
 impl Requester {
-    /// Without the fields that the log does not store.
+    /// The caller without the fields that the log does not store.
     #[must_use]
     pub fn for_the_log(self) -> Requester {
         Requester {

@@ -5,25 +5,27 @@
 //! every node supports the next version. Code whose behavior differs between versions asks the methods of
 //! [`RulesVersion`].
 //!
-//! | rules | what changes | known since |
+//! | rules | what changes | first release |
 //! |---|---|---|
-//! | 1 | | the first release |
-//! | 2 | the log records the callers of management commands | the next release |
-//! | 3 | queues match SQS in more details: the order of message groups, receive counts of dead letters, the lifetime of receipt handles, and some errors | the same |
-//! | 4 | topics | the same |
-//! | 5 | access keys of clients | the same |
-//! | 6 | secrets of the cluster, encrypted message bodies, and policies of access keys; a publish can have separate texts for HTTP endpoints, which can also restore an ended subscription | the same |
-//! | 7 | nodes can join and leave | the same |
-//! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | the same |
-//! | 9 | a cluster can get queue groups | the same |
-//! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | the release after that |
-//! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | the same |
-//! | 12 | queues can be spread over all queue groups | the same |
-//! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | the next release |
+//! | 1 | | 0.1.0 |
+//! | 2 | the log records the callers of management commands | 0.1.0 (`64b6da8`) |
+//! | 3 | queues match SQS in more details: the order of message groups, receive counts of dead letters, the lifetime of receipt handles, and some errors | 0.1.0 (`64b6da8`) |
+//! | 4 | topics | 0.1.0 (`64b6da8`) |
+//! | 5 | access keys of clients | 0.1.0 (`64b6da8`) |
+//! | 6 | secrets of the cluster, encrypted message bodies, and policies of access keys; a publish can have separate texts for HTTP endpoints, which can also restore an ended subscription | 0.1.0 (`64b6da8`) |
+//! | 7 | nodes can join and leave | 0.1.0 (`64b6da8`) |
+//! | 8 | content-based deduplication uses the SHA-256 of the plaintext body, whether or not the body is encrypted, and clusters of releases without encryption begin to encrypt bodies; a new delay of a FIFO queue applies to messages that are already delayed; filter policies treat missing and empty values as SNS does; links that are sent to HTTP endpoints use the URL at which the client reached the service, and an ended subscription gets a new token; ConfirmSubscription checks the topic and supports `AuthenticateOnUnsubscribe`; contracts may add optional properties to their definitions; CancelMessageMoveTask distinguishes a deleted queue from an unknown task; policies have more condition keys, and existing policies are marked, since they are evaluated with the old keys as well; single dead letters can be returned | 0.2.0 (`831a8668`) |
+//! | 9 | a cluster can get queue groups | 0.2.0 (`831a8668`) |
+//! | 10 | filter policies can have wildcards and nested match types; access policies can have all condition keys of AWS, default values of variables, and ARNs in the partition of their region, which AddPermission writes as well, and existing policies are marked, since they keep their decisions; ConfirmSubscription only checks the region of its topic | 0.2.0 (`a93fb7d2`) |
+//! | 11 | changes of access keys are counted, and each queue group records how many its leader must know; the deduplication interval of a FIFO queue begins with the publish, not with the arrival of its copy; each long poll has a session of its own, so far more sessions are kept; operators can delete messages by their ids | 0.2.0 (`a93fb7d2`) |
+//! | 12 | queues can be spread over all queue groups | 0.2.0 (`a93fb7d2`) |
+//! | 13 | a message for a spread FIFO queue stays in the channels of its origin until its owner has it; messages in a channel leave room for copies of settings; a home that was set back takes the newer settings of a partition | 0.3.0 |
 //! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones; a dead letter keeps the time of its move; a receive can have a limit in bytes. Rules 12 can be raised to these in one step | 0.4.0 |
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
-//! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | the same |
+//! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17, only in the simulator's build | message keys have gaps | |
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +34,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 
 use crate::time::Millis;
 
-/// The newest rules of the released build.
+/// The newest rules version of the released build.
 const RELEASED: u16 = 16;
 
 /// A rules version.
@@ -58,8 +60,8 @@ impl RulesVersion {
         RulesVersion(self.0.saturating_add(1))
     }
 
-    /// The version to which these are raised on the way to `goal`. Rules 13 are skipped if possible, because the switch
-    /// from 12 to 13 can reorder FIFO messages.
+    /// The next version on the way from this one to `goal`. Rules 13 are skipped if possible, because the switch from 12
+    /// to 13 can reorder FIFO messages.
     #[must_use]
     pub fn step_towards(self, goal: RulesVersion) -> RulesVersion {
         if self.0 == 12 && goal.0 >= 14 {
@@ -151,8 +153,8 @@ impl RulesVersion {
         self.0 >= 10
     }
 
-    /// Whether new access policies may have partitions in ARNs, default values of variables, and condition keys that
-    /// requests never have.
+    /// Whether new access policies may have AWS partitions other than `aws` in ARNs, default values of variables, and
+    /// condition keys that requests never have.
     pub fn supports_partitions(self) -> bool {
         self.0 >= 10
     }
@@ -187,18 +189,19 @@ impl RulesVersion {
         self.0 >= 12
     }
 
-    /// Whether the origin of a message carries it all the way to its partition, and nodes know the requests and reports
-    /// that came with that.
+    /// Whether the origin of a message for a spread FIFO queue delivers it to the owner of its message group itself,
+    /// instead of having the home forward it. Nodes then also know the requests and reports that this needs.
     pub fn deliver_to_owners(self) -> bool {
         self.0 >= 13
     }
 
-    /// Whether origins use the home of a spread FIFO queue until that [has stopped forwarding](crate::spread::Spread::has_stopped_forwarding).
+    /// Whether origins send through the home of a spread FIFO queue until the home
+    /// [has stopped forwarding](crate::spread::Spread::has_stopped_forwarding).
     pub(crate) fn wait_for_forwarding_home(self) -> bool {
         self.0 >= 14
     }
 
-    /// Whether all senders can tell a home if a spread queue that it lacks was deleted.
+    /// Whether a home that lacks a spread queue can ask all sending groups if that queue was deleted.
     pub fn ask_senders_about_deletions(self) -> bool {
         self.0 >= 14
     }
@@ -223,7 +226,7 @@ impl RulesVersion {
         self.0 >= 16
     }
 
-    /// Whether every node packs messages. No command depends on this, only the estimate of memory.
+    /// Whether every node compresses waiting messages in memory. No command depends on this, only the estimate of memory.
     pub(crate) fn count_packed_messages(self) -> bool {
         self.0 >= 16
     }
@@ -233,17 +236,18 @@ impl RulesVersion {
         self.0 >= 13
     }
 
-    /// Whether a build that knows these rules serves the node that makes a backup.
+    /// Whether a build that knows these rules answers the requests with which a backup file is made.
     pub fn supports_backup_files(self) -> bool {
         self.0 >= 13
     }
 
-    /// Whether a home that was set back takes the newer settings of a partition.
+    /// Whether a home that a recovery has set back takes the newer settings of a partition.
     pub(crate) fn restore_newest_settings(self) -> bool {
         self.0 >= 13
     }
 
-    /// Whether message keys have gaps, which is only visible when states are compared.
+    /// Whether each send skips a message key. Only the simulator's extra version does this, so that replicas that
+    /// disagree on the rules get different states.
     pub(crate) fn leave_gaps(self) -> bool {
         self.0 > RELEASED
     }
@@ -254,7 +258,7 @@ impl RulesVersion {
 pub struct Build {
     /// The name of the release.
     pub release: String,
-    /// The newest rules that it supports.
+    /// The newest rules version that the build supports.
     pub knows: RulesVersion,
 }
 

@@ -1,4 +1,10 @@
-//! A table of numbers in little memory: each column has a base, and as many bits for a row as its range needs.
+//! An immutable table of integers, compressed by frame-of-reference encoding with bit packing, as in column stores.
+//!
+//! Each column stores its minimum once, as the *base*. Each row then stores only its difference from the base, in as many
+//! bits as the largest difference needs. For example, the values 1000, 1003 and 1005 become the base 1000 and the
+//! differences 0, 3 and 5, in 3 bits each. A constant column takes only its base, and a column of zeros takes no words at
+//! all. All rows of a column have the same width, so any cell can be read without decoding the others, and it is always
+//! exactly the number that was stored.
 
 use super::memory::allocation_bytes;
 
@@ -7,16 +13,16 @@ use super::memory::allocation_bytes;
 /// Numbers are compared as signed ones, so a column of small negative and positive differences is narrow too.
 #[derive(Debug)]
 pub(crate) struct Columns<const N: usize> {
-    /// A bit for each column that is not all zeros. The others take no memory.
+    /// A bit for each column that is not all zeros. Only these columns are in `words`.
     used: u32,
     rows: u8,
-    /// In bits.
+    /// The number of bits that a row takes in each column.
     widths: [u8; N],
-    /// The bases of the used columns, and then their bits, column by column.
+    /// The bases of the used columns, one word each, followed by the packed differences, column by column.
     words: Box<[u64]>,
 }
 
-/// The numbers of the bits that are set, in order.
+/// The indexes of the bits that are set, in ascending order.
 fn ones(mut bits: u32) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         let lowest = (bits != 0).then(|| bits.trailing_zeros())?;
@@ -57,6 +63,7 @@ impl<const N: usize> Columns<N> {
                 if filled >= 64 {
                     words.push(word);
                     filled -= 64;
+                    // The high bits of the value that did not fit begin the next word.
                     word = value.checked_shr(width - filled).unwrap_or(0);
                 }
             }
@@ -72,12 +79,12 @@ impl<const N: usize> Columns<N> {
         }
     }
 
-    /// One number. It takes no longer in a large table than in a small one.
+    /// The number in one cell. The time does not depend on the number of rows.
     pub(crate) fn get(&self, row: usize, column: usize) -> u64 {
         self.column(column)(row)
     }
 
-    /// Finds a column once, for reading it in many rows.
+    /// Returns a function that reads a row of one column, so that the column is located only once.
     pub(crate) fn column(&self, column: usize) -> impl Fn(usize) -> u64 + Copy {
         let (base, start) = if self.used & 1 << column == 0 {
             (0, 0)
@@ -101,11 +108,12 @@ impl<const N: usize> Columns<N> {
         values
     }
 
+    /// The offset in `words`, in bits, at which the bases end and the differences begin.
     fn first_bit(&self) -> usize {
         64 * self.used.count_ones() as usize
     }
 
-    /// The bits of a row in the column that begins at the bit `start`.
+    /// The difference from the base in one row of the column that begins at bit `start` of `words`.
     fn read(&self, start: usize, row: usize, width: u8) -> u64 {
         if width == 0 {
             return 0;
@@ -120,7 +128,7 @@ impl<const N: usize> Columns<N> {
         value & u64::MAX >> (64 - width)
     }
 
-    /// The memory of its allocation.
+    /// The heap memory of the table, in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
         allocation_bytes(size_of_val(&*self.words))
     }

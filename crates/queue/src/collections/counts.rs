@@ -1,4 +1,4 @@
-//! How often each key occurs.
+//! A multiset: counts how often each key occurs.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -6,7 +6,7 @@ use std::ops::Bound;
 
 use super::paged_map::PagedMap;
 
-/// Keys that do not occur take no memory.
+/// The count of each key. A key is removed when its count reaches 0.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Counts<K: Ord + Clone + Hash>(PagedMap<K, u64>);
 
@@ -17,7 +17,7 @@ impl<K: Ord + Clone + Hash> Default for Counts<K> {
 }
 
 impl<K: Ord + Clone + Hash> Counts<K> {
-    /// Adds to the count of a key, if there is one.
+    /// Adds `change`, which may be negative, to the count of a key. Does nothing if the key is `None`.
     pub(crate) fn change(&mut self, key: Option<K>, change: i64) {
         let Some(key) = key else { return };
         let count = self.0.get_or_default(&key);

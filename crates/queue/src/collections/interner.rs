@@ -1,14 +1,18 @@
-//! Lets equal values share one allocation.
+//! Interning: lets equal values share one allocation.
+//!
+//! The interner keeps an `Arc` of each value. A value is unused when that is its only reference. Unused values are
+//! dropped whenever the set has about doubled since the last time, which takes amortized constant time for each new
+//! value.
 
 use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// The values that are in use, and some that are not any more. It is a cache, which comparisons and hashes ignore.
+/// The interned values. This is a cache and not part of the replicated state, so comparisons and hashes ignore it.
 #[derive(Clone, Debug, Eq)]
 pub(crate) struct Interner<T> {
     values: BTreeSet<Arc<T>>,
-    /// The size at which unused values are dropped. It doubles, so that this takes constant time on average.
+    /// The number of values at which the unused ones are dropped next.
     prune_at: usize,
 }
 

@@ -1,8 +1,8 @@
-//! An ordered set of message keys, stored as bitmaps: messages get consecutive keys, so 64 of them share a word, and
-//! a million keys take about 250 KB.
+//! An ordered set of message keys, stored as a sparse bitmap. Messages get consecutive keys, so 64 of them share a word,
+//! and a million consecutive keys take about 250 KB. Only words with a bit set are stored.
 //!
-//! Words are stored in pages, which are shared with clones of the set until one of them changes a page: the keys of a
-//! FIFO message group are spread over many words.
+//! The words are grouped in pages of 64 (4,096 keys). For example, key 4,200 is bit 40 of word 1 on page 1. Pages are
+//! copy-on-write: a clone of the set shares them until one of the two changes a page.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::memory::{MemoryCounter, allocation_bytes, arc_bytes, tree_bytes};
 use super::paged_map::unshared;
 use crate::ids::MessageKey;
 
-/// Keys that share a word, or a page of messages: they differ only in the lowest bits.
+/// The number of consecutive keys that share a word of a bitmap. A page of messages has as many.
 pub(crate) const KEYS_IN_A_WORD: u64 = 64;
 const WORDS_ON_A_PAGE: u64 = 64;
 
@@ -24,12 +24,12 @@ pub(crate) enum KeySet {
     Paged(Box<PagedKeys>),
 }
 
-/// Neither empty words nor empty pages are stored.
+/// The bitmap of a set with at least two keys. Neither empty words nor empty pages are stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PagedKeys {
     pages: BTreeMap<u64, Arc<Page>>,
     len: u64,
-    /// The capacity of all pages.
+    /// The heap memory of the words of all pages, including spare capacity.
     memory: MemoryCounter,
 }
 
@@ -39,13 +39,13 @@ impl Default for KeySet {
     }
 }
 
-/// Words in order, each with its position in the page.
+/// The words of a page that are not zero, in order, each after its index in the page.
 type Page = Vec<(u8, u64)>;
 
-/// The page of a key, the word there, and the bit in that.
+/// The number of a key's page, the index of its word in that page, and the mask of its bit in that word.
 fn split(key: MessageKey) -> (u64, u8, u64) {
     let word = key.0 / KEYS_IN_A_WORD;
-    // Less than 64.
+    // The remainder is less than 64, so it fits.
     let slot = (word % WORDS_ON_A_PAGE) as u8;
     (word / WORDS_ON_A_PAGE, slot, 1 << (key.0 % KEYS_IN_A_WORD))
 }
@@ -83,7 +83,7 @@ impl KeySet {
         *self == KeySet::One(None)
     }
 
-    /// The approximate memory of its pages.
+    /// The approximate heap memory of the set, in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
         let KeySet::Paged(keys) = self else {
             return 0;
@@ -95,7 +95,7 @@ impl KeySet {
             + keys.memory.bytes()
     }
 
-    /// Whether the key was not in the set.
+    /// Adds a key. Returns whether it was not in the set.
     pub(crate) fn insert(&mut self, key: MessageKey) -> bool {
         match self {
             KeySet::One(None) => {
@@ -114,7 +114,7 @@ impl KeySet {
         }
     }
 
-    /// Whether the key was in the set.
+    /// Removes a key. Returns whether it was in the set.
     pub(crate) fn remove(&mut self, key: MessageKey) -> bool {
         match self {
             KeySet::One(Some(other)) if *other == key => {
@@ -139,7 +139,7 @@ impl KeySet {
         }
     }
 
-    /// In order.
+    /// The keys in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = MessageKey> {
         let (one, paged) = match self {
             KeySet::One(key) => (*key, None),

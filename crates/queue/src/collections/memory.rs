@@ -1,4 +1,7 @@
-//! The sizes of allocations, for estimates of memory.
+//! The sizes of heap allocations, for estimates of memory.
+//!
+//! The server's allocator, mimalloc, rounds each request up to a size class, and these functions model that. For example,
+//! 64 bytes take 64, 100 bytes take 112, and 96 bytes also take 112, because of the room for alignment.
 
 use std::hash::{Hash, Hasher};
 
@@ -12,13 +15,13 @@ pub(crate) const fn allocation_bytes(size: usize) -> usize {
     }
 }
 
-/// Size classes are multiples of 16, and there are four for each power of two.
+/// Rounds a size up to its class. Classes are multiples of 16, and above 64 there are four for each power of two.
 const fn size_class(size: usize) -> usize {
     let step = size.next_power_of_two() / 8;
     size.next_multiple_of(if step > 16 { step } else { 16 })
 }
 
-/// The same for an `Arc`, which has two counters.
+/// The memory of an `Arc` with a value of this size, including its two reference counts.
 pub(crate) const fn arc_bytes(size: usize) -> usize {
     allocation_bytes(size + 2 * size_of::<usize>())
 }
@@ -52,12 +55,13 @@ impl MemoryCounter {
         self.0 = self.0.saturating_sub(bytes);
     }
 
+    /// Records that an allocation has changed from `before` to `after` bytes.
     pub(crate) fn replace(&mut self, before: usize, after: usize) {
         self.add(after);
         self.subtract(before);
     }
 
-    /// The capacity of a list of `T` may have changed.
+    /// Records that the capacity of a list of `T` has changed from `before` to `after` elements.
     pub(crate) fn resize<T>(&mut self, before: usize, after: usize) {
         if before != after {
             let bytes = |capacity| allocation_bytes(capacity * size_of::<T>());

@@ -1,5 +1,10 @@
-//! An ordered map with cheap clones: entries are stored in small pages, and a page is shared with clones of the map
-//! until one of them changes it. So a snapshot of millions of entries copies a list of pages only.
+//! An ordered map with cheap clones, by copy-on-write pages.
+//!
+//! A snapshot clones the whole state while no commands are applied, so it must not copy millions of entries. Entries are
+//! therefore stored in sorted pages of up to 64, like the leaves of a B+ tree, and a `BTreeMap` finds the page of a key.
+//! A clone copies only that map. The pages are behind `Arc`s, and a shared page is copied before it is changed, so a
+//! change is never visible in a clone. A full page is split in half, except that a key above all others begins a new
+//! page. An empty page is removed, and pages are never merged.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -9,21 +14,22 @@ use std::sync::Arc;
 
 use super::memory::{MemoryCounter, arc_bytes, tree_bytes};
 
-/// A page with as many entries is split before the next insertion.
+/// The maximum number of entries on a page.
 const MAX_PAGE_ENTRIES: usize = 64;
 
 /// An ordered map.
 #[derive(Clone, Debug)]
 pub(crate) struct PagedMap<K, V> {
-    /// By start key: no key on a page is less than its start, and all keys on earlier pages are. No page is empty.
+    /// The pages by start key. No key on a page is less than its start, and all keys on earlier pages are. No page is
+    /// empty.
     pages: PagesByStart<K, V>,
     len: usize,
-    /// The capacity of all pages.
+    /// The heap memory of the entries of all pages, including spare capacity.
     memory: MemoryCounter,
 }
 
 type PagesByStart<K, V> = BTreeMap<K, Arc<Page<K, V>>>;
-/// In order.
+/// The entries of a page, sorted by key.
 type Page<K, V> = Vec<(K, V)>;
 
 impl<K, V> Default for PagedMap<K, V> {
@@ -40,7 +46,8 @@ fn find<K: Borrow<Q>, V, Q: Ord + ?Sized>(page: &Page<K, V>, key: &Q) -> Result<
     page.binary_search_by(|(other, _)| other.borrow().cmp(key))
 }
 
-/// A page that is not shared. A copy has the same capacity, so that the memory of a map does not depend on its clones.
+/// Makes a page writable, by copying it if a clone shares it. The copy has the same capacity, so that the memory of a map
+/// does not depend on its clones.
 pub(super) fn unshared<K: Clone, V: Clone>(page: &mut Arc<Page<K, V>>) -> &mut Page<K, V> {
     if Arc::strong_count(page) > 1 {
         let mut copy = Vec::with_capacity(page.capacity());
@@ -60,7 +67,8 @@ fn insert_at<K, V>(page: &mut Page<K, V>, at: usize, entry: (K, V), memory: &mut
     page.insert(at, entry);
 }
 
-/// The page to which a key belongs, with room for one more entry. It is empty if it is new.
+/// The page to which a key belongs, with room for one more entry. A full page is split first. If the page is new, it is
+/// empty, and the caller must insert the key.
 fn page_for<'p, K: Ord + Clone, V: Clone>(
     pages: &'p mut PagesByStart<K, V>,
     key: &K,
@@ -73,7 +81,7 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
     }
     let greatest = last.and_then(|(_, page)| page.last());
     if greatest.is_some_and(|(greatest, _)| greatest < key) {
-        // The last page stays full.
+        // Keys that only grow would leave both halves of a split page half empty, so the full page stays as it is.
         let page = Vec::with_capacity(MAX_PAGE_ENTRIES);
         memory.resize::<(K, V)>(0, page.capacity());
         return unshared(pages.entry(key.clone()).or_insert(Arc::new(page)));
@@ -132,7 +140,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         page.first().map(|(key, value)| (key, value))
     }
 
-    /// A range of starts, the last of which is that of the page that may have this key.
+    /// The range of start keys in which the last page is the one that may hold `key`.
     fn up_to<'q, Q: ?Sized>(&self, key: &'q Q) -> (Bound<&'q Q>, Bound<&'q Q>) {
         // Most maps have one page, and names are expensive to compare.
         match self.pages.len() {
@@ -282,7 +290,7 @@ impl<K: Ord + Clone, V: Clone> IntoIterator for PagedMap<K, V> {
         fn(Arc<Page<K, V>>) -> Page<K, V>,
     >;
 
-    /// In order.
+    /// The entries in the order of their keys.
     fn into_iter(self) -> Self::IntoIter {
         self.pages.into_values().flat_map(Arc::unwrap_or_clone)
     }
@@ -297,7 +305,7 @@ impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for PagedMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone + Eq> Eq for PagedMap<K, V> {}
 
-/// The same hash as for a `BTreeMap`.
+/// Hashes the entries in order, like a `BTreeMap`, however they are distributed over pages.
 impl<K: Ord + Clone + Hash, V: Clone + Hash> Hash for PagedMap<K, V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.len);

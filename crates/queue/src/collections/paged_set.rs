@@ -36,22 +36,22 @@ impl<T: Ord + Clone> PagedSet<T> {
         self.0.pages()
     }
 
-    /// In order.
+    /// The values in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.range_from(Bound::Unbounded)
     }
 
-    /// Whether the value was not in the set.
+    /// Adds a value. Returns whether it was not in the set.
     pub(crate) fn insert(&mut self, value: T) -> bool {
         self.0.insert(value, ()).is_none()
     }
 
-    /// Whether the value was in the set.
+    /// Removes a value. Returns whether it was in the set.
     pub(crate) fn remove(&mut self, value: &T) -> bool {
         self.0.remove(value).is_some()
     }
 
-    /// The values up to and including this one, in reverse order.
+    /// The values up to and including `last`, in descending order.
     pub(crate) fn down_from(&self, last: T) -> impl Iterator<Item = &T> {
         self.0.down_from(last).map(|(value, ())| value)
     }
@@ -66,7 +66,7 @@ impl<T: Ord + Clone> IntoIterator for PagedSet<T> {
     type Item = T;
     type IntoIter = std::iter::Map<<PagedMap<T, ()> as IntoIterator>::IntoIter, fn((T, ())) -> T>;
 
-    /// In order.
+    /// The values in ascending order.
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter().map(|(value, ())| value)
     }

@@ -1,4 +1,6 @@
 //! Errors of commands. They are stored in snapshots: new variants go at the end.
+//!
+//! The [glossary](crate#glossary) explains *partition*, *queue group*, *router* and *spread queue*.
 
 use serde::{Deserialize, Serialize};
 
@@ -54,7 +56,8 @@ pub enum CommandError {
         "the message has no deduplication id, and the queue has no content-based deduplication"
     )]
     DeduplicationIdMissing,
-    /// DeleteMessages: in a FIFO queue, the visibility timeout of this delivery has ended.
+    /// DeleteMessages: in a FIFO queue, the delivery is no longer in flight. In a standard queue, the message was last
+    /// received more than 12 hours ago.
     #[error("the receipt handle has expired")]
     ReceiptHandleHasExpired,
     /// CreateQueue, SetQueueAttributes: FifoThroughputLimit `perMessageGroupId` requires DeduplicationScope
@@ -130,7 +133,7 @@ pub enum CommandError {
     /// The node that sent the command does not know yet that there are queue groups. It catches up and tries again.
     #[error("the request was routed without the directory of queue groups")]
     NeedsDirectory,
-    /// The queue is spread, and the request or message belongs to other partitions. Clients never see it.
+    /// The queue is spread, and the request or message belongs to other partitions. Clients never see this error.
     #[error("the queue is spread over the queue groups")]
     IsSpread(Box<Spread>),
     /// A FIFO queue without high throughput cannot be spread.
@@ -143,7 +146,8 @@ pub enum CommandError {
     /// stored in the log.
     #[error("a partition of the queue has not confirmed the change, which will reach it later")]
     CopiesPending,
-    /// SendMessages, Publish: it would not be committed in time. Returned by the leader, never stored in the log.
+    /// SendMessages, Publish: the messages would not be committed in time. Returned by the leader, never stored in the
+    /// log.
     #[error("more messages are sent than the cluster can store in time")]
     Overloaded,
     /// SendMessages, Publish: the nodes have no memory for a queue that would get the message. Returned by the leader,

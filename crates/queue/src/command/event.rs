@@ -1,4 +1,6 @@
-//! What applying a batch results in: replies, and events for those who wait.
+//! The results of applying a batch: replies to its requests, and events for the node.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group*, *queue time* and *spread queue*.
 
 use std::sync::Arc;
 
@@ -9,7 +11,7 @@ use crate::state::garbage::Garbage;
 use crate::time::Millis;
 use crate::topics::report::DeliveryReport;
 
-/// What the node needs to know about an applied batch, for long polls and for the history of messages.
+/// A change that the node needs to know of, to wake long polls and to record the history of messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Event {
@@ -18,7 +20,7 @@ pub enum Event {
     /// A message will become visible at this time, which may be earlier than the time known before.
     VisibleAt {
         queue: QueueKey,
-        /// On the clock of the leader's stamps (see [`crate::state::State::readiness`]).
+        /// The time on the leader's clock, not the queue time (see [`crate::state::State::readiness`]).
         stamp: Millis,
     },
     /// A message of a topic was delivered to the queue.
@@ -28,7 +30,7 @@ pub enum Event {
         /// The id that the publisher has received.
         original: MessageId,
     },
-    /// Subscriptions have got a message, or have not.
+    /// Reports which subscriptions have received a published message, and why the others have not.
     FannedOut(Box<DeliveryReport>),
     /// A FIFO queue has acknowledged a duplicate, and dropped it.
     Deduplicated { queue: QueueKey },
@@ -40,16 +42,16 @@ pub enum Event {
     QueueSpread { queue: QueueKey },
     /// The clock was advanced, so any queue may have new visible messages.
     ClockAdvanced,
-    /// Another group has refused a message for this queue, and no other queue has taken it.
+    /// Another Raft group has refused a message for this queue, and no other queue has taken it.
     Dropped {
         queue: Arc<QueueKey>,
-        /// Whether it is the copy of a published message, which also has a [report](Event::FannedOut).
+        /// Whether the message came from a topic. In that case there is also a [report](Event::FannedOut).
         is_copy: bool,
     },
     /// An item was appended to the channel to another group.
     Appended {
         to: GroupId,
-        /// The number after it.
+        /// The number of the item in its channel, plus one.
         end: u64,
     },
 }
@@ -57,22 +59,22 @@ pub enum Event {
 /// A message that was moved as a dead letter, or back from a dead-letter queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moved {
-    /// Its id before.
+    /// The message id before the move.
     pub message: MessageId,
-    /// Its id since then. Dead letters keep theirs.
+    /// The message id after the move. A dead letter keeps its id, and a message that is moved back gets a new one.
     pub now: MessageId,
-    /// The queue that held it.
+    /// The queue that the message has left.
     pub from: Arc<QueueKey>,
-    /// The queue that holds it now.
+    /// The queue that holds the message now.
     pub to: Arc<QueueKey>,
 }
 
 /// The result of applying a [`Batch`](super::Batch).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// One for each request, in order.
+    /// One reply for each request, in order.
     pub replies: Vec<Reply<ContentLocation>>,
-    /// In order of occurrence.
+    /// The events, in order of occurrence.
     pub events: Vec<Event>,
     /// Data of purged and deleted queues, to be dropped elsewhere.
     pub garbage: Garbage,

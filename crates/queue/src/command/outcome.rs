@@ -1,4 +1,6 @@
 //! Results of commands. They are stored in snapshots: new variants go at the end.
+//!
+//! The [glossary](crate#glossary) explains *channel* and *notification*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,8 +23,8 @@ use crate::topics::subscription::Notification;
 /// the node replaces these locations by the contents.
 pub type Reply<C = Content> = Result<Outcome<C>, CommandError>;
 
-/// The result of a successful command. Large and rare variants are boxed, here and in commands, to keep the enum
-/// small.
+/// The result of a successful command. The comment on each variant names the commands that return it. Large and rare
+/// variants are boxed, here and in commands, to keep the enum small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Outcome<C = Content> {
@@ -69,19 +71,19 @@ pub enum Outcome<C = Content> {
     Member(u64),
     /// Deliver.
     Delivered(Box<Acknowledgement>),
-    /// Publish, ReceiveMessages and ReturnDeadLetters, if messages have left for other groups. Clients never see it.
+    /// Any command of a client that has appended items to channels. Clients see only the outcome inside.
     Sending(Box<Sending<C>>),
-    /// DeleteMessagesById: those that the queue held.
+    /// DeleteMessagesById: the ids of the messages that were found and deleted.
     DeletedById(Vec<MessageId>),
 }
 
-/// The result of a client's command that has appended items to channels. The leader holds it back until they have
-/// arrived, so that the client finds them there.
+/// The result of a client's command that has appended items to channels. The leader holds the reply back until the items
+/// have arrived, so that the client finds their effect in the other Raft groups.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Sending<C = Content> {
-    /// What the client gets.
+    /// The outcome that the client receives.
     pub outcome: Outcome<C>,
-    /// For each receiving group, the number after the last item of the command.
+    /// For each receiving group, the number of the command's last item in the channel, plus one.
     pub ends: BTreeMap<GroupId, u64>,
 }
 
@@ -105,7 +107,8 @@ impl<C> Outcome<C> {
         }
     }
 
-    /// Whether it is that of a delete without handles, whose only effect is to use up its request id.
+    /// Whether this is the outcome of a *fence*: a delete without handles, whose only effect is to use up a request id,
+    /// so that a late receive with the same id takes no messages.
     pub fn is_fence(&self) -> bool {
         match self {
             Outcome::Each(results) => results.is_empty(),
@@ -114,7 +117,7 @@ impl<C> Outcome<C> {
         }
     }
 
-    /// Whether it is that of a receive that has taken messages.
+    /// Whether this is the outcome of a receive that returned messages.
     pub fn has_messages(&self) -> bool {
         match self {
             Outcome::Received(messages) => !messages.is_empty(),

@@ -1,11 +1,15 @@
-//! Lists of queues, topics and subscriptions, of which each group knows a part. A page token is a name, so every group
-//! can continue from the same one.
+//! Pagination across Raft groups, each of which knows only some of the queues, topics and subscriptions.
+//!
+//! Every group returns its own first page after the same page token, which is a name. The pages are merged, sorted and
+//! cut to the limit, which gives the first page of the whole list.
+//!
+//! The [glossary](crate#glossary) explains *partition*, *queue group* and *spread queue*.
 
 use super::{Command, Outcome};
 use crate::topics::command::{SubscriptionsOf, TopicCommand, TopicOutcome};
 
 impl Command {
-    /// The size of a page, if the command lists what may be in any group.
+    /// The size of a page, if the command is a list whose elements may be in any Raft group.
     pub fn limit_across_groups(&self) -> Option<u16> {
         match self {
             Command::ListQueues { limit, .. }
@@ -68,11 +72,11 @@ impl Outcome {
     }
 }
 
-/// Returns whether elements were cut off.
+/// Adds `others` to `page`, sorted by `key` and cut to `limit` elements. Returns whether elements were cut off.
 fn merge<T, K: Ord>(page: &mut Vec<T>, others: Vec<T>, limit: u16, key: impl Fn(&T) -> K) -> bool {
     page.extend(others);
     page.sort_by_cached_key(&key);
-    // Every partition of a spread queue lists it.
+    // A spread queue is listed by every group that has a partition of it.
     page.dedup_by_key(|it| key(it));
     let is_longer = page.len() > limit.into();
     page.truncate(limit.into());

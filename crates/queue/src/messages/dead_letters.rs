@@ -1,4 +1,7 @@
-//! Dead letters: messages that were received too often move to a dead-letter queue, in this group or through a channel.
+//! Dead letters: messages that were received too often move to a dead-letter queue. If that queue is in another Raft
+//! group, they travel through a channel.
+//!
+//! The [glossary](crate#glossary) explains *channel* and *dead letter*.
 
 use std::sync::Arc;
 
@@ -28,7 +31,7 @@ impl Messages {
             dead_letter.sent_at = now;
             dead_letter.set_dead_letter_id(dead_letter.id());
         }
-        // The clock of another group may be ahead.
+        // The letter may come from a Raft group whose clock is ahead, and must not have a send time in the future.
         dead_letter.sent_at = dead_letter.sent_at.min(now);
         dead_letter.set_dead_letter_source(source);
         if rules.match_sqs_exactly() {
@@ -39,8 +42,9 @@ impl Messages {
 }
 
 impl State {
-    /// The dead-letter queue and the maximum receive count. `None` if no letters can go there now, because it does not
-    /// exist or its channel is full. Messages are then received again.
+    /// The dead-letter queue of a queue, and its `maxReceiveCount`. `None` if there is none, or if no dead letters can go
+    /// there now because it does not exist or a channel is full. Messages are then delivered again instead of being
+    /// moved.
     pub(super) fn dead_letter_queue_of(&self, key: &QueueKey) -> Option<(QueueKey, u32)> {
         let partition = self.partitions.find(key).ok()?;
         let policy = partition.attributes.redrive_policy.as_ref()?;
@@ -53,7 +57,7 @@ impl State {
             .then(|| (target.clone(), policy.max_receive_count))
     }
 
-    /// Moves letters that a receive has removed to their queue, or into the channel to its group.
+    /// Moves the dead letters that a receive has removed to the queue `target`, or into the channel to its Raft group.
     pub(super) fn move_dead_letters(
         &mut self,
         (source, from_id): (&QueueKey, QueueId),
@@ -85,7 +89,7 @@ impl State {
         self.add_dead_letters(&from, &to, staying, context)
     }
 
-    /// Fails if the dead-letter queue does not exist.
+    /// Adds dead letters to the queue `to` in this Raft group. Fails if that queue does not exist.
     pub(crate) fn add_dead_letters(
         &mut self,
         from: &Arc<QueueKey>,

@@ -1,7 +1,12 @@
 //! Deduplication of FIFO queues and topics: remembers the messages of the last five minutes, even if they were
 //! received, deleted or moved. A purge clears this memory.
 //!
-//! A busy queue remembers millions of messages, so both maps are paged to make snapshots cheap.
+//! Accepted messages are stored by sequence number, so the oldest is dropped first. A second index maps a 64-bit digest
+//! of the deduplication key to the sequence numbers, which avoids a second copy of the key. A lookup compares the full
+//! keys, so a collision of digests never drops a message. A busy queue remembers millions of messages, so both
+//! collections are copy-on-write, which keeps snapshots cheap.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *rules* and *work budget*.
 
 mod packed_key;
 
@@ -18,17 +23,18 @@ use crate::time::{Millis, Seconds};
 
 use packed_key::PackedKey;
 
+/// The deduplication interval of SQS.
 const WINDOW: Seconds = Seconds(300);
 
 /// Messages with the same key are duplicates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct AcceptedKey {
-    /// Set if the deduplication scope is the message group.
+    /// The message group, if that is the deduplication scope.
     group: Option<String>,
     id: String,
 }
 
-/// The keys of a message. It is stored under its own key, and found by either of them.
+/// The keys under which a new message may be a duplicate. It is looked up under both, and remembered under `own`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeduplicationKey {
     own: HashedKey,
@@ -39,6 +45,7 @@ pub(crate) struct DeduplicationKey {
 /// The deduplication id of a message, whatever the scope.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct DeduplicationIds {
+    /// The deduplication id under the current rules.
     own: String,
     /// The id of the same body before rules 8.
     earlier: Option<String>,
@@ -111,8 +118,10 @@ pub(crate) fn id_of(fifo: FifoAttributes, content: &Content) -> Option<String> {
 /// An accepted message in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Accepted {
+    /// When the deduplication interval of the message began.
     at: Millis,
     key: AcceptedKey,
+    /// The reply that duplicates get.
     sent: SentMessage,
 }
 
@@ -126,9 +135,10 @@ impl Accepted {
 /// An accepted message in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Entry {
+    /// When the deduplication interval of the message began.
     at: Millis,
     key: PackedKey,
-    /// As bytes, which need no alignment.
+    /// The message id, as bytes so that the struct needs no 16-byte alignment.
     id: [u8; 16],
 }
 
@@ -145,14 +155,14 @@ impl Entry {
     }
 }
 
-/// The deduplication memory of one queue or topic.
+/// The deduplication ids that one queue or topic remembers, which this crate calls its *deduplication memory*.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Deduplication {
-    /// By sequence number, which is also the order of age.
+    /// The accepted messages by sequence number, which is also the order of their arrival.
     accepted: PagedMap<SequenceNumber, Entry>,
-    /// Sequence numbers by the digests of keys.
+    /// The digest of each key in `accepted`, with its sequence number.
     numbers: PagedSet<(u64, SequenceNumber)>,
-    /// The allocations of keys.
+    /// The heap memory of the keys in `accepted`.
     memory: MemoryCounter,
 }
 
@@ -174,7 +184,7 @@ impl Deduplication {
         self.memory.bytes() + self.accepted.memory_bytes() + self.numbers.memory_bytes()
     }
 
-    /// Whether an id had expired at this time.
+    /// Whether the oldest remembered message was at least five minutes old at `time`.
     pub(crate) fn has_expired(&self, time: Millis) -> bool {
         let oldest = self.accepted.first();
         oldest.is_some_and(|(_, it)| !it.is_within_the_window(time))
@@ -230,8 +240,8 @@ impl Deduplication {
         sent
     }
 
-    /// Returns whether the sequence number is new. A message with the same key can exist if it is older than five
-    /// minutes and not dropped yet.
+    /// Remembers a message, and returns whether its sequence number is new. An entry with the same key can still exist,
+    /// if it is older than five minutes and not dropped yet.
     fn insert(
         &mut self,
         at: Millis,
@@ -247,7 +257,7 @@ impl Deduplication {
             .is_none()
     }
 
-    /// For snapshots, oldest first.
+    /// The remembered messages for a snapshot, oldest first.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = Accepted> + Send {
         self.accepted.into_iter().map(|(number, entry)| Accepted {
             at: entry.at,

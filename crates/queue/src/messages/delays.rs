@@ -1,8 +1,11 @@
 //! Delays of new messages.
 //!
-//! In a standard queue, the end of a delay is fixed when the message is sent. In a FIFO queue, the current delay of
-//! the queue applies to all delayed messages (since rules 8; before, it was fixed as well). These become visible in
-//! the order of arrival whatever the delay is, so changing the delay needs no update of messages.
+//! In a standard queue, the end of a delay is fixed when the message is sent. In a FIFO queue, the current delay of the
+//! queue applies to all delayed messages (before rules 8, it was fixed as well). The messages of a FIFO queue become
+//! visible in the order of arrival whatever the delay is, so only the first one has to be checked, and a change of the
+//! delay updates no message.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *rules* and *work budget*.
 
 use std::sync::Arc;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -20,11 +23,12 @@ use crate::time::{Millis, Seconds};
 pub(super) enum Delay {
     None,
     Until(Millis),
-    /// By the current delay of the FIFO queue.
+    /// The message is hidden for the current delay of its FIFO queue, even if that changes.
     OfQueue,
 }
 
 impl Messages {
+    /// Whether a change of the queue's delay also applies to messages that are already delayed.
     fn applies_new_delays(&self, rules: RulesVersion) -> bool {
         matches!(self.order, Order::Fifo { .. }) && rules.delay_waiting_messages()
     }
@@ -46,7 +50,8 @@ impl Messages {
         }
     }
 
-    /// A message of this group is delayed (1), or not any more (-1).
+    /// Updates the counts for a message of this message group that becomes delayed (`change` is 1), or stops being
+    /// delayed (-1).
     pub(super) fn count_delayed(&mut self, group: Option<&Arc<str>>, change: i64) {
         if let Order::Fifo { order, .. } = &mut self.order {
             order.count_delayed(group_of(group.cloned()), change);
@@ -62,7 +67,8 @@ impl Messages {
     fn end_delay(&mut self, key: MessageKey, rules: RulesVersion) {
         let group = self.by_key.get(key).and_then(|it| it.group().cloned());
         self.count_delayed(group.as_ref(), -1);
-        // The group may have had no other messages when this one was sent.
+        // A standard queue shares the names of message groups only among visible and in-flight messages. The group may
+        // have had none when this message was sent, so the message adopts the shared name now.
         if matches!(self.order, Order::Standard(_))
             && let Some(shared) = group.and_then(|group| self.name_of(&group))
             && let Some(message) = self.by_key.get_mut(key)
@@ -81,7 +87,7 @@ impl Messages {
         rules: RulesVersion,
     ) {
         if self.applies_new_delays(rules) {
-            // Messages from before rules 8.
+            // Messages that got a fixed delay before rules 8 now follow the delay of the queue.
             while let Some((until, key)) = self.delayed.first().copied()
                 && budget.take_step()
             {

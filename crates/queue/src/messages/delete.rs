@@ -73,12 +73,13 @@ impl Messages {
         }
     }
 
-    /// Deletes the message at this place if it has this id, whatever its state. Returns whether it was there.
+    /// Deletes the message with this key if it has this id, whatever its state. Returns whether it was deleted.
     pub(crate) fn delete_by_id(&mut self, key: MessageKey, id: MessageId) -> bool {
         self.by_key.view(key).is_some_and(|it| it.id() == id) && self.remove(key).is_some()
     }
 
-    /// Reports what deletes have made receivable: by unlocking message groups, or by ending the in-flight limit.
+    /// Reports the messages that deletes have made receivable, by unblocking their message groups or by bringing the
+    /// queue below the in-flight limit. `was_at_limit` says whether it was at that limit before the deletes.
     pub(crate) fn report_deletes(
         &mut self,
         queue: &QueueKey,

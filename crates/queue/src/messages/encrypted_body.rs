@@ -1,5 +1,5 @@
-//! The format of encrypted message bodies in the log. The state holds no key: it only knows the length of the text
-//! and, where deduplication needs it, a digest.
+//! The format of encrypted message bodies in the log. The state machine holds no key and never decrypts. It only reads
+//! the length of the plaintext and, where deduplication needs it, a digest from the header.
 //!
 //! ```text
 //! 255 | 1 | length of the master key's name | name | data key | nonce | 0, or 1 and a fingerprint | encrypted text
@@ -8,18 +8,20 @@
 //!
 //! UTF-8 text never starts with 255, so this byte marks encrypted bodies. Version 2 is written since rules 8. Its
 //! nonces have 12 bytes, those of version 1 have 8.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 use ring::digest::{SHA256, digest};
 
-/// This byte does not occur in UTF-8.
+/// The first byte of an encrypted body. It does not occur in UTF-8.
 const MARK: u8 = 0xff;
 /// The authentication tag at the end of an encrypted text.
 const TAG_BYTES: usize = 16;
 const NAME_LENGTH_BYTES: usize = 2;
 const DATA_KEY_BYTES: usize = 16;
-/// As required by AES-GCM.
+/// The usual length of a nonce of AES-GCM.
 const NONCE_BYTES: usize = 12;
-/// The remaining bytes are zero.
+/// Version 1 stores only the first 8 bytes of the nonce. The other 4 are zero.
 const NONCE_BYTES_OF_VERSION_1: usize = 8;
 const DIGEST_BYTES: usize = 32;
 /// Bits that say which digests a header of version 2 has.
@@ -45,7 +47,7 @@ pub struct BodyHeader<'b> {
     pub data_key: u128,
     /// Unique among the texts that are encrypted with a data key.
     pub nonce: [u8; NONCE_BYTES],
-    /// Digests of the plaintext. Their variant is the version of the header.
+    /// Digests of the plaintext. The variant also decides the version of the header.
     pub digests: BodyDigests,
 }
 
@@ -156,11 +158,12 @@ impl<'b> BodyHeader<'b> {
         }
     }
 
-    /// Encodes the header, with capacity for a text of this length after it. Names are cut at 64 KiB, which no name
-    /// reaches.
+    /// Encodes the header into a buffer with room for `text_bytes` of encrypted text and the tag. The name of the master
+    /// key is cut at 64 KiB, which no valid name reaches.
     pub fn write(&self, text_bytes: usize) -> Vec<u8> {
         let name = &self.master_key.as_bytes()[..self.master_key.len().min(u16::MAX.into())];
         let name_length = u16::try_from(name.len()).unwrap_or(u16::MAX);
+        // The three single bytes are the mark, the version, and the byte that says which digests follow.
         let fixed = 3 + NAME_LENGTH_BYTES + DATA_KEY_BYTES + NONCE_BYTES + 2 * DIGEST_BYTES;
         let mut bytes = Vec::with_capacity(fixed + name.len() + text_bytes + TAG_BYTES);
         bytes.extend([MARK, self.digests.version()]);

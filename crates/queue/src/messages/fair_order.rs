@@ -1,9 +1,16 @@
 //! The order in which messages of a standard queue are received, including fair queues.
 //!
-//! This is nearly the order of arrival: a message that becomes visible again returns to its old position, but after
-//! three deliveries it goes to the back. For fair queues, a message group with a large share of all messages in
-//! flight is noisy, and its messages wait until no others are visible. A message without a group is a tenant of its
-//! own and never noisy.
+//! This is nearly the order of arrival: a message that becomes visible again returns to its old position, but after three
+//! deliveries it goes to the back.
+//!
+//! *Fair queues*, as in SQS, keep one tenant (a message group) from delaying the others. A group becomes *noisy* when it
+//! has visible messages, at least 30 messages in flight, and more than a tenth of all messages in flight. For example, 30
+//! of 200 is noisy, and 30 of 300 is not. Messages of noisy groups are received only if no others are visible, beginning
+//! with the group that has the fewest in flight. A group is *quiet* again when it has no visible messages, or five
+//! minutes after the last send to it. A message without a group is never noisy.
+//!
+//! Each group with visible messages is listed in exactly one of the indexes `quiet` and `noisy`, under the position of
+//! its first message. All changes of a group go through `FairOrder::edit`, which maintains that.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,11 +24,11 @@ use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageKey;
 use crate::time::{Millis, Seconds};
 
-/// After as many deliveries, a message goes to the back of the queue.
+/// After this many deliveries, a message goes to the back of the queue.
 pub(super) const RECEIVES_BEFORE_REQUEUE: u32 = 3;
-/// A group with fewer messages in flight is never noisy.
+/// The minimum number of messages in flight for a group to become noisy.
 const NOISY_IN_FLIGHT: u64 = 30;
-/// Nor is a group with at most a tenth of all messages in flight.
+/// A group becomes noisy only if it has more than one in this many of all messages in flight.
 const NOISY_SHARE: u64 = 10;
 /// A noisy group is quiet again if no message is sent to it for this time.
 const QUIET_AFTER: Seconds = Seconds(300);
@@ -37,6 +44,7 @@ impl Position {
     }
 }
 
+/// The visible and in-flight messages of one message group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Group {
     /// Visible messages in their original positions.
@@ -45,7 +53,7 @@ struct Group {
     back: Requeued,
     in_flight: u64,
     last_sent_at: Millis,
-    /// For a noisy group: its key in `noisy_until`.
+    /// If the group is noisy: the time under which it is listed in `FairOrder::noisy_until`.
     noisy_until: Option<Millis>,
 }
 
@@ -55,7 +63,7 @@ impl Group {
         own.into_iter().chain(self.back.first()).min()
     }
 
-    /// Whether the message was not there before.
+    /// Adds a visible message. Returns whether it was not in the group before.
     fn show(&mut self, position: Position, key: MessageKey) -> bool {
         if position == Position::of(key) {
             self.visible.insert(key)
@@ -72,7 +80,7 @@ impl Group {
         }
     }
 
-    /// A group without messages takes no memory, because it is removed.
+    /// The heap memory of the group and its name. It is 0 for a group without messages, which is about to be removed.
     fn memory_bytes(&self, name: &str) -> usize {
         if self.in_flight == 0 && self.visible.is_empty() && self.back.len() == 0 {
             return 0;
@@ -89,16 +97,18 @@ impl Group {
     }
 }
 
-/// The position of a group among the others.
+/// The entry that a group has in the indexes `quiet` and `noisy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Turn {
     /// The group has no visible message.
     Never,
+    /// The group is quiet, and its first visible message has this position.
     Quiet(Position),
+    /// The group is noisy. It has this many messages in flight, and its first visible message has this position.
     Noisy(u64, Position),
 }
 
-/// Data of a group besides its messages.
+/// The data of a message group that a snapshot must store, because it cannot be rebuilt from the messages.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct GroupMemory {
     last_sent_at: Millis,
@@ -112,9 +122,9 @@ pub(crate) struct FairOrder {
     alone: KeySet,
     /// Messages without a group that went to the back.
     back: Requeued,
-    /// Quiet groups with visible messages, by the first of them.
+    /// Quiet groups with visible messages, by the position of their first visible message.
     quiet: PagedMap<Position, Arc<str>>,
-    /// Noisy groups with visible messages, those with the fewest messages in flight first.
+    /// Noisy groups, by their number of messages in flight and then by the position of their first visible message.
     noisy: BTreeSet<(u64, Position, Arc<str>)>,
     /// When noisy groups become quiet if no message is sent to them.
     noisy_until: BTreeSet<(Millis, Arc<str>)>,
@@ -122,9 +132,9 @@ pub(crate) struct FairOrder {
     groups: PagedMap<Arc<str>, Group>,
     visible: u64,
     in_flight: u64,
-    /// The allocations of `groups`.
+    /// The heap memory that the entries of `groups` own.
     memory: MemoryCounter,
-    /// What release 0.4 needs besides, for the messages of groups that went to the back.
+    /// The extra memory that a node of release 0.4 needs for the messages of groups that went to the back.
     unpacked: MemoryCounter,
 }
 
@@ -137,7 +147,7 @@ impl FairOrder {
             self.noisy_until.pop_first();
             let sent = self.groups.get(&name).map(|group| group.last_sent_at);
             match sent.map(|sent| sent + QUIET_AFTER) {
-                // A message was sent in the meantime.
+                // A message was sent to the group in the meantime, so it stays noisy for longer.
                 Some(later) if later > now => {
                     self.noisy_until.insert((later, name.clone()));
                     self.edit(&name, |group| group.noisy_until = Some(later));
@@ -164,7 +174,7 @@ impl FairOrder {
             + self.groups.memory_bytes()
     }
 
-    /// What the order takes on a node of release 0.4, which has an entry for each message that went to the back.
+    /// The memory of this order on a node of release 0.4, which has a map entry for each message that went to the back.
     pub(crate) fn unpacked_bytes(&self) -> usize {
         const ENTRY_BYTES: usize = 29;
         self.memory_bytes() - self.back.memory_bytes()
@@ -208,7 +218,7 @@ impl FairOrder {
         }
     }
 
-    /// The position of a message that becomes visible. `back` is the last position.
+    /// The position of a message that becomes visible. `back` is the next free position at the back of the queue.
     pub(crate) fn position(key: MessageKey, receive_count: u32, back: u64) -> Position {
         if receive_count >= RECEIVES_BEFORE_REQUEUE {
             Position(back)
@@ -239,7 +249,7 @@ impl FairOrder {
         }
     }
 
-    /// A message of the group was received, which can make the group noisy.
+    /// Counts a message as in flight, which can make its group noisy.
     pub(crate) fn received(&mut self, group: Option<&Arc<str>>) {
         self.in_flight += 1;
         let Some(name) = group else {
@@ -261,7 +271,7 @@ impl FairOrder {
         }
     }
 
-    /// A message of the group is no longer in flight.
+    /// Counts a message as no longer in flight: it was deleted, or became visible again.
     pub(crate) fn landed(&mut self, group: Option<&Arc<str>>) {
         self.in_flight -= 1;
         if let Some(name) = group {
@@ -269,7 +279,8 @@ impl FairOrder {
         }
     }
 
-    /// Changes a group and updates its position. A noisy group without visible messages is quiet again.
+    /// Applies `change` to a group, and updates its entry in `quiet` or `noisy`. A noisy group without visible messages
+    /// is quiet again, and a group without any messages is removed.
     fn edit(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Group)) {
         let group = self.groups.get_or_default(name);
         let before = group.turn();
@@ -287,7 +298,7 @@ impl FairOrder {
         if after == Turn::Never && group.in_flight == 0 {
             self.groups.remove(name);
         }
-        // Most changes do not affect the first message of the group, and so keep its position.
+        // Most changes do not affect the first message of the group, so its index entry stays the same.
         if before != after {
             self.end_turn(before, name);
             self.give_turn(after, name);
@@ -313,7 +324,7 @@ impl FairOrder {
         }
     }
 
-    /// The data that cannot be restored from the messages.
+    /// The data of each message group that a snapshot must store besides the messages.
     pub(crate) fn into_memories(self) -> impl Iterator<Item = (Arc<str>, GroupMemory)> + Send {
         self.groups.into_iter().map(|(name, group)| {
             let memory = GroupMemory {
@@ -324,7 +335,7 @@ impl FairOrder {
         })
     }
 
-    /// Called before the messages of the group are restored.
+    /// Restores a group from a snapshot. Must be called before its messages are restored.
     pub(crate) fn restore_memory(&mut self, name: Arc<str>, memory: GroupMemory) {
         let group = Group {
             last_sent_at: memory.last_sent_at,

@@ -6,6 +6,8 @@
 //!
 //! Groups are ordered by their first message: by its key or, if it became visible again after a delivery, behind all
 //! messages that were there at that time. So a message that cannot be processed only delays its own group.
+//!
+//! The [glossary](crate#glossary) explains *queue group*.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use crate::collections::paged_map::PagedMap;
 use crate::ids::MessageKey;
 use crate::messages::fair_order::Position;
 
-/// The messages of one group. Not all visible messages are available.
+/// The visible and in-flight messages of one message group. A visible message behind one in flight cannot be received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Line {
     visible: KeySet,
@@ -31,7 +33,7 @@ impl Line {
         self.visible.is_empty() && self.in_flight.is_empty()
     }
 
-    /// An empty line takes no memory, because it is removed.
+    /// The heap memory of the group and its name. It is 0 for a group without messages, which is about to be removed.
     fn memory_bytes(&self, name: &str) -> usize {
         if self.is_empty() {
             return 0;
@@ -39,7 +41,7 @@ impl Line {
         arc_bytes(name.len()) + self.visible.memory_bytes() + self.in_flight.memory_bytes()
     }
 
-    /// The visible messages before the first message in flight.
+    /// The messages that can be received: the visible ones before the first message in flight.
     fn open(&self) -> impl Iterator<Item = MessageKey> {
         let locked_from = self.in_flight.first();
         self.visible
@@ -51,6 +53,7 @@ impl Line {
 /// The messages of a FIFO queue by group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct FifoOrder {
+    /// The message groups with visible or in-flight messages.
     lines: PagedMap<Arc<str>, Line>,
     /// Groups whose first message is visible, by the position of that message.
     unlocked: PagedMap<Position, Arc<str>>,
@@ -59,7 +62,7 @@ pub(crate) struct FifoOrder {
     /// The number of delayed messages of each group.
     delayed: Counts<Arc<str>>,
     visible: u64,
-    /// The allocations of `lines`, and the names in `delayed`.
+    /// The heap memory that the message groups own, including the names in `delayed`.
     memory: MemoryCounter,
 }
 
@@ -107,14 +110,14 @@ impl FifoOrder {
             || (self.delayed.of(group) > 0 && !is_injected(Bug::DelayedGroupPassedOn))
     }
 
-    /// The groups with messages. Some can come twice.
+    /// The names of the groups with messages. A group with both delayed and other messages is returned twice.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
         let lines = self.lines.iter().map(|(name, _)| name);
         let all = lines.chain(self.delayed.from(Bound::Unbounded));
         all.map(|name| &**name)
     }
 
-    /// A message of the group is delayed (1), or not any more (-1).
+    /// Updates the count for a message of the group that becomes delayed (`change` is 1), or stops being delayed (-1).
     pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
         let (name, groups) = (arc_bytes(group.len()), self.delayed.len());
         self.delayed.change(Some(group), change);
@@ -135,7 +138,7 @@ impl FifoOrder {
         })
     }
 
-    /// Moves a message in flight.
+    /// Marks a visible message as in flight, which blocks the later messages of its group.
     pub(crate) fn receive(&mut self, key: MessageKey, group: Arc<str>) {
         self.visible -= 1;
         self.edit(group, |line| {
@@ -144,6 +147,7 @@ impl FifoOrder {
                 line.in_flight.insert(key);
             }
         });
+        // The old position is dropped last, because `edit` needs it to find the group in `unlocked`.
         self.returned.remove(&key);
     }
 
@@ -164,7 +168,7 @@ impl FifoOrder {
         returned.copied().unwrap_or(Position::of(key))
     }
 
-    /// Changes a group and updates its position. Returns whether this made the group available.
+    /// Applies `change` to a group, and updates its entry in `unlocked`. Returns whether this made the group available.
     fn edit(&mut self, name: Arc<str>, change: impl FnOnce(&mut Line)) -> bool {
         let line = self.lines.get_or_default(&name);
         let before = line.open().next();
@@ -175,7 +179,7 @@ impl FifoOrder {
         if line.is_empty() {
             self.lines.remove(&name);
         }
-        // Most changes do not affect the first message of the group.
+        // Most changes do not affect the first message of the group, so its entry in `unlocked` stays the same.
         if before != after {
             if let Some(before) = before {
                 self.unlocked.remove(&self.position(before));

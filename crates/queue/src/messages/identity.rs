@@ -1,5 +1,7 @@
 //! Unpredictable ids that are the same on all replicas. The leader generates the ids of sent messages and stores them
 //! in the log. All other ids are derived from the random bits of the batch.
+//!
+//! The [glossary](crate#glossary) explains *batch*.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +29,8 @@ impl Identity {
         }
     }
 
-    /// Derives the ids of the `ordinal`th message of the `request`th request of a batch.
+    /// Derives the ids of message number `ordinal` in request number `request` of a batch, as the SHA-256 of both numbers
+    /// and the batch's random `nonce`.
     pub fn derived(nonce: u128, request: usize, ordinal: usize) -> Identity {
         let (request, ordinal) = (request as u64, ordinal as u64);
         let parts = [
@@ -47,7 +50,8 @@ fn u64_at(digest: &[u8; 32], at: usize) -> u64 {
         .fold(0, |value, byte| value << 8 | u64::from(*byte))
 }
 
-/// The token in the receipt handle of one delivery of a message.
+/// The token in the receipt handle of one delivery: the first 64 bits of the SHA-256 of the message's secret and receive
+/// count.
 pub(crate) fn token(secret: u64, receive_count: u32) -> u64 {
     let mut text = [0; 12];
     text[..8].copy_from_slice(&secret.to_be_bytes());

@@ -10,7 +10,7 @@ use crate::message::SequenceNumber;
 use crate::state::inspect::{InspectedMessage, MessageState};
 use crate::time::{Millis, Seconds};
 
-/// The search for the message that has waited longest passes at most so many poison messages.
+/// The maximum number of poison messages (received three times or more) that the search for the oldest message skips.
 const MAX_POISON_MESSAGES: usize = 1000;
 
 impl Messages {
@@ -19,7 +19,8 @@ impl Messages {
         matches!(&self.order, Order::Fifo { order, .. } if order.has(group))
     }
 
-    /// The likely size of the contents of the next receive, from the first visible message and the average.
+    /// An estimate of the content bytes that the next receive returns: the number of messages, times the size of the
+    /// first one or the average size, whichever is larger.
     pub(crate) fn next_receive_bytes(&self, max_messages: u64) -> u64 {
         let first = match &self.order {
             Order::Standard(order) => order.first().map(|(_, key)| key),
@@ -42,7 +43,7 @@ impl Messages {
         groups.into_iter().flatten()
     }
 
-    /// The messages after this one in the order of arrival. `delay` is the delay of the queue.
+    /// The messages after the key `after`, or all, in the order of arrival. `delay` is the delay of the queue.
     pub(crate) fn inspect(
         &self,
         after: Option<MessageKey>,
@@ -82,6 +83,7 @@ impl Messages {
         Some(moved_at.unwrap_or(message.sent_at))
     }
 
+    /// In a FIFO queue: when the last visibility timeout of the earlier messages of this message's group ends.
     fn group_locked_until(&self, key: MessageKey, message: &StoredMessage) -> Option<Millis> {
         let Order::Fifo { order, .. } = &self.order else {
             return None;

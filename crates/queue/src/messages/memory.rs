@@ -1,4 +1,6 @@
-//! The memory of the messages of a queue: the names that they share, and an estimate of the rest.
+//! Estimates the memory of the messages of a queue, and lets them share equal names.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 use std::sync::Arc;
 
@@ -6,9 +8,10 @@ use super::{Messages, Order, StoredMessage};
 use crate::cluster::rules::RulesVersion;
 use crate::time::Millis;
 
-/// A packed message grows by up to so much when it is received a few times and becomes a dead letter.
+/// The most that a packed message grows when it is received a few times and becomes a dead letter.
 const DEAD_LETTER_GROWTH_BYTES: u64 = 24;
-/// In a fair queue, it grows by so much more: few dead letters share a page or a bitmap with others of their group.
+/// The additional growth of a message with a message group in a standard queue. Few dead letters share a page or a bitmap
+/// with others of their group.
 const GROUP_GROWTH_BYTES: u64 = 24;
 
 impl Messages {
@@ -20,7 +23,7 @@ impl Messages {
         }
     }
 
-    /// Lets all messages of a group share one copy of its name, and all dead letters that of their source.
+    /// Replaces the message's group name and dead-letter source by the allocations that the queue's other messages share.
     pub(super) fn share_names(&mut self, message: &mut StoredMessage) {
         if let Some(shared) = message.group().and_then(|group| self.name_of(group)) {
             message.set_group(shared);
@@ -35,8 +38,8 @@ impl Messages {
         matches!(&self.order, Order::Fifo { attempts, .. } if attempts.has_expired(time))
     }
 
-    /// The approximate memory of the messages and their indexes. Until the rules say that every node packs messages,
-    /// it is that of a node that does not.
+    /// The approximate memory of the messages and their indexes, in bytes. Before rules 16, some nodes may not
+    /// [pack](super::pages) messages, so the estimate is for such a node.
     pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> usize {
         let is_packed = rules.count_packed_messages();
         let order = match &self.order {
@@ -58,8 +61,8 @@ impl Messages {
             + self.in_flight.memory_bytes()
     }
 
-    /// The memory that the packed messages would take besides as dead letters. An open message is already larger than a
-    /// packed dead letter. It is 0 until the rules count messages as packed.
+    /// The extra memory that the [packed](super::pages) messages would need as dead letters. Open messages need none,
+    /// being larger than a packed dead letter already. The result is 0 before rules 16.
     pub(crate) fn dead_letter_growth_bytes(&self, rules: RulesVersion) -> u64 {
         if !rules.count_packed_messages() {
             return 0;
@@ -72,7 +75,7 @@ impl Messages {
         packed * DEAD_LETTER_GROWTH_BYTES + in_groups.min(packed) * GROUP_GROWTH_BYTES
     }
 
-    /// Packs all messages, which no command can notice.
+    /// Packs all messages, for tests. This changes the result of no command.
     pub(crate) fn pack_all(&mut self) {
         self.by_key.pack_all();
     }

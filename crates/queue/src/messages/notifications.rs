@@ -1,4 +1,6 @@
 //! Notifications: messages that a topic delivered to the queue.
+//!
+//! The [glossary](crate#glossary) explains *notification*.
 
 use std::sync::Arc;
 
@@ -12,7 +14,8 @@ use crate::time::{Millis, Seconds};
 use crate::topics::published::Published;
 
 impl Messages {
-    /// Adds a message of a topic. Returns its sequence number.
+    /// Adds a message of a topic, and returns its sequence number. `notification` is `None` for raw delivery, which has
+    /// no envelope.
     pub(crate) fn notify(
         &mut self,
         now: Millis,

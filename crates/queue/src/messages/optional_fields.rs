@@ -1,4 +1,10 @@
-//! The fields that only some stored messages have. Their layout in memory is smaller than that of their encoding.
+//! The fields that only some stored messages have: the message group, and the data of notifications and dead letters.
+//!
+//! Most messages have none of them, or only a group, so these cases need no allocation, and the others are boxed. The
+//! encoding is an `Option<OptionalFields>` whatever the layout in memory is. The notification and the history of a dead
+//! letter are not part of it: snapshots and channels store them beside the message, and add them again after decoding.
+//!
+//! The [glossary](crate#glossary) explains *channel* and *notification*.
 
 use std::sync::Arc;
 
@@ -12,8 +18,9 @@ use crate::ids::{MessageId, QueueKey};
 /// The optional fields of a message, in 16 bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Optional {
-    /// Only a message group, which needs no allocation.
+    /// The message has only a message group, which needs no allocation.
     Group(Arc<str>),
+    /// `None` for a message without any optional field.
     Other(Option<Box<Details>>),
 }
 
@@ -21,13 +28,13 @@ pub(super) enum Optional {
 /// separately.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Details {
-    /// Without other fields, which is the most common case.
+    /// A notification without other optional fields, which is the most common case.
     Notification(StoredNotification),
-    /// All are missing only while the notification is stored separately.
+    /// Any other combination. All three fields are `None` only while a notification is stored beside the message.
     Other {
         notification: Option<Box<StoredNotification>>,
         fields: Option<Box<OptionalFields>>,
-        /// Only with the fields of a dead letter.
+        /// Present only if `fields` has a dead-letter source.
         history: Option<Box<DeadLetterHistory>>,
     },
 }
@@ -58,7 +65,8 @@ impl Details {
     }
 }
 
-/// The fields that are encoded with the message. A notification has them even if all are empty.
+/// The optional fields that are encoded with the message. A notification is encoded with this struct even if all its
+/// fields are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct OptionalFields {
     group: Option<Arc<str>>,
@@ -83,16 +91,18 @@ impl Optional {
         group.map_or(Optional::Other(None), Optional::Group)
     }
 
-    /// Fields that are all empty, which are encoded differently from none.
+    /// The value for a notification without its data. It is encoded as `Some` with empty fields, and not as `None`.
     pub(super) fn empty() -> Self {
         Optional::Other(Some(Box::default()))
     }
 
+    /// Whether this is the value of [`Optional::empty`].
     pub(super) fn is_empty(&self) -> bool {
         self.details().is_some() && self.fields().is_none() && self.notification().is_none()
     }
 
-    /// Equal fields always get the same layout, so that a restored message equals its original.
+    /// Chooses the layout for decoded fields. Equal fields always get the same layout, so that a restored message equals
+    /// its original.
     fn of_fields(fields: OptionalFields) -> Self {
         if fields.dead_letter_source.is_none() && fields.dead_letter_id.is_none() {
             return fields.group.map_or_else(Optional::empty, Optional::Group);
@@ -132,7 +142,7 @@ impl Optional {
         }
     }
 
-    /// The caller must set a field.
+    /// The fields, which are allocated if need be. The caller must set one, or equal messages would differ in layout.
     pub(super) fn fields_mut(&mut self) -> &mut OptionalFields {
         self.details_mut().fields_mut()
     }
@@ -176,7 +186,7 @@ impl Optional {
         }
     }
 
-    /// The message must have the fields of a dead letter.
+    /// Sets the history of a dead letter. The message must already have a dead-letter source.
     pub(super) fn set_history(&mut self, new: DeadLetterHistory) {
         if let Details::Other { history, .. } = self.details_mut() {
             *history = Some(Box::new(new));
@@ -190,7 +200,7 @@ impl Optional {
         }
     }
 
-    /// The approximate memory of its allocations, without those that the messages of a queue share.
+    /// The approximate heap memory of the fields, without the names that the messages of a queue share.
     pub(super) fn memory_bytes(&self) -> usize {
         if self.details().is_none() {
             return 0;

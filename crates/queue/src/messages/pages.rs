@@ -1,8 +1,14 @@
-//! The messages of a queue by key, in pages of 64.
+//! The messages of a queue by key, in pages of 64 consecutive keys.
 //!
-//! A message is *open* if it was added or changed lately, and *packed* otherwise. A change opens only that message, and
-//! a removal only clears a bit, so both take the same time wherever the message is. When too many messages are open,
-//! a page is packed anew. Replicas differ in which messages are open, so comparisons and hashes ignore it.
+//! A backlog of millions of messages should take little memory, but a message must be cheap to change. So each page has
+//! two parts, like the delta store and the compressed main store of a column store. Messages that were added or changed
+//! lately are *open*: plain structs (`open.rs`). The others are *packed* into immutable, compressed columns
+//! (`packed.rs`). A change moves only that message to the open part, and a removal only clears the bit of its row. When
+//! half of the rows are unused, the others are opened and the packed part is freed.
+//!
+//! A queue may have 512 open messages, and one more for every 256 messages: 4,418 in a queue of a million. Beyond that,
+//! pages are packed in round-robin order. A key is never both open and in a live packed row. Replicas differ in which
+//! messages are open, so comparisons and hashes ignore that.
 //!
 //! Both parts of a page are shared with clones of the state until one of them changes a part. So a snapshot only copies
 //! the lists of pages.
@@ -31,9 +37,10 @@ use packed::PackedMessages;
 pub(crate) use view::MessageView;
 use view::PageView;
 
-/// So many messages of a queue may be open, and one more for each [`MESSAGES_FOR_AN_OPEN_ONE`]. Small queues never
-/// pack, and the messages in flight of a large one rarely cause that.
+/// The number of open messages that every queue may have. Small queues therefore never pack.
 const OPEN_MESSAGES: usize = 512;
+/// A queue may have one more open message for each this many messages, so that the messages in flight of a large queue
+/// rarely cause packing.
 const MESSAGES_FOR_AN_OPEN_ONE: u64 = 256;
 
 /// Messages by key. A page can have an open and a packed part. Empty parts are removed.
@@ -41,11 +48,12 @@ const MESSAGES_FOR_AN_OPEN_ONE: u64 = 256;
 pub(crate) struct Pages {
     open: BTreeMap<PageNumber, Arc<Page>>,
     packed: BTreeMap<PageNumber, PackedPart>,
+    /// The number of messages in all open parts.
     open_len: usize,
-    /// Pages are packed in turn, so that none stays open for good, and none is packed again and again.
+    /// The cursor of the round-robin packing, by which no page stays open for good, and none is packed again and again.
     last_packed: PageNumber,
     totals: Totals,
-    /// The parts of all pages, with the allocations of open messages.
+    /// The memory of the open and packed parts, including the heap memory of open messages.
     memory: MemoryCounter,
 }
 
@@ -61,7 +69,7 @@ struct PackedPart {
     messages: Arc<PackedMessages>,
     /// A bit for each key that has a row.
     rows: u64,
-    /// The rows that have been neither opened nor removed.
+    /// The bits of `rows` whose messages have been neither opened nor removed since the page was packed.
     live: u64,
 }
 
@@ -70,8 +78,9 @@ struct PackedPart {
 struct Totals {
     len: u64,
     content_bytes: u64,
+    /// The number of messages with a [`DeadLetterHistory`].
     histories: usize,
-    /// What their own allocations take while they are open.
+    /// The heap memory that the optional fields of all messages would take if all were open.
     allocations: MemoryCounter,
 }
 
@@ -97,11 +106,12 @@ impl PageNumber {
     }
 }
 
+/// The page of a key, and a mask with the key's bit in the bitmaps of that page.
 fn split(key: MessageKey) -> (PageNumber, u64) {
     (PageNumber::of(key), 1 << (key.0 % KEYS_IN_A_WORD))
 }
 
-/// The number of bits that are set below this one.
+/// The number of bits in `bits` below the single bit `bit`. This is the index of a key among the existing keys of a page.
 fn rank(bits: u64, bit: u64) -> usize {
     (bits & (bit - 1)).count_ones() as usize
 }
@@ -120,7 +130,7 @@ impl Pages {
         self.totals.content_bytes
     }
 
-    /// For reading single fields.
+    /// A view of a message, which reads single fields without unpacking the others.
     pub(crate) fn view(&self, key: MessageKey) -> Option<MessageView<'_>> {
         let number = PageNumber::of(key);
         let open = self.open.get(&number).and_then(|it| it.view(key));
@@ -131,7 +141,8 @@ impl Pages {
         self.view(key).map(MessageView::read)
     }
 
-    /// The caller must not add or remove optional fields, because their memory is counted.
+    /// Opens a message for a change. The caller must not add or remove optional fields, because their memory is counted:
+    /// see [`add_fields`](Self::add_fields).
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut StoredMessage> {
         let (number, bit) = split(key);
         if self
@@ -220,7 +231,8 @@ impl Pages {
         Some(message)
     }
 
-    /// Once half of the rows are unused, this opens the others, which frees the memory of all.
+    /// Removes a message from the packed part of its page. Once half of the rows are unused, the remaining messages are
+    /// opened and the packed part is freed.
     fn take_packed(&mut self, key: MessageKey) -> Option<StoredMessage> {
         let (number, bit) = split(key);
         let part = self.packed.get_mut(&number)?;
@@ -236,7 +248,8 @@ impl Pages {
         Some(message)
     }
 
-    /// Packs pages while too many messages are open. The page that is in use comes last. All live rows stay live.
+    /// Packs pages in round-robin order while too many messages are open. The page `in_use` is packed only if no other
+    /// page has open messages.
     fn limit_open_messages(&mut self, in_use: PageNumber) {
         let share = usize::try_from(self.len() / MESSAGES_FOR_AN_OPEN_ONE).unwrap_or(0);
         while self.open_len > limit(Limit::OpenMessages, OPEN_MESSAGES + share) {
@@ -247,13 +260,14 @@ impl Pages {
         }
     }
 
-    /// Packs every page, as tests of the rules do between commands.
+    /// Packs every page. Tests do this between commands, to show that packing changes no result.
     pub(crate) fn pack_all(&mut self) {
         while let Some(&number) = self.open.keys().next() {
             self.pack(number);
         }
     }
 
+    /// Merges the open and the packed messages of a page into a new packed part.
     fn pack(&mut self, number: PageNumber) {
         let Some(open) = self.open.get(&number) else {
             return;
@@ -276,7 +290,7 @@ impl Pages {
         self.last_packed = number;
     }
 
-    /// Removes both parts of a page, without counting that, and returns all of its messages.
+    /// Removes both parts of a page, and returns all of its messages. The counters are left to the caller.
     fn take_page(&mut self, number: PageNumber) -> Option<Arc<Page>> {
         let open = self.open.remove(&number);
         let Some(packed) = self.packed.remove(&number) else {
@@ -290,7 +304,7 @@ impl Pages {
         Some(Arc::new(page.unpacked()))
     }
 
-    /// The pages from this one on, in order.
+    /// The pages from `first` on, in order, each with its open and its packed part.
     fn pages_from(&self, first: PageNumber) -> impl Iterator<Item = PageView<'_>> {
         let mut open = self.open.range(first..).peekable();
         let mut packed = self.packed.range(first..).peekable();
@@ -305,12 +319,12 @@ impl Pages {
         })
     }
 
-    /// In order.
+    /// All messages, in the order of their keys.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
         self.pages_from(PageNumber(0)).flat_map(PageView::messages)
     }
 
-    /// In the order of the keys.
+    /// Where the contents of all messages are stored in the log, in the order of the keys.
     pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> {
         self.pages_from(PageNumber(0))
             .flat_map(PageView::content_locations)
@@ -347,7 +361,7 @@ impl Pages {
         })
     }
 
-    /// The histories of dead letters, in order, from a clone of the pages.
+    /// The histories of dead letters, in the order of their keys. The iterator owns a clone of the pages.
     pub(crate) fn histories(
         &self,
     ) -> impl Iterator<Item = (MessageKey, DeadLetterHistory)> + Send + use<> {
@@ -359,7 +373,7 @@ impl Pages {
         })
     }
 
-    /// Appends a page and returns its keys. `None` if the page is inconsistent or out of order.
+    /// Appends a page from a snapshot, and returns its keys. `None` if the page is inconsistent or out of order.
     pub(crate) fn push_page(
         &mut self,
         number: PageNumber,
@@ -368,6 +382,7 @@ impl Pages {
         if !page.is_sound() || self.pages_from(number).next().is_some() {
             return None;
         }
+        // A damaged snapshot may have a page number whose keys would overflow.
         number.0.checked_mul(KEYS_IN_A_WORD)?;
         self.limit_open_messages(number);
         let keys = keys_in(number.0, page.occupied).collect();
@@ -394,9 +409,9 @@ impl Pages {
             + tree_bytes::<(PageNumber, PackedPart)>(self.packed.len())
     }
 
-    /// What the messages take on a node of release 0.4, which packs none, and has a map of the histories.
+    /// The memory of the messages on a node of release 0.4, which packs none, and keeps the histories in a separate map.
     pub(crate) fn unpacked_bytes(&self) -> usize {
-        /// An entry of that map takes so much more than the allocation of a history.
+        /// The bytes by which an entry of the map of histories is larger than a boxed history.
         const HISTORY_BYTES: usize = 13;
         let each = allocation_bytes(64 * size_of::<StoredMessage>()) / 64;
         let pages = self.open.len() + self.packed.len();

@@ -1,7 +1,9 @@
-//! The messages of all queues, with the deduplication memory of FIFO queues.
+//! Partitions: the messages that this Raft group holds of each queue, with the deduplication memory of FIFO queues.
 //!
 //! A partition has a copy of the attributes of its queue, so it does not depend on the
 //! [catalog](crate::queues::catalog).
+//!
+//! The [glossary](crate#glossary) explains *partition*.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ pub(crate) struct Partitions {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Partition {
     pub(crate) queue: QueueId,
-    /// The same as in the catalog.
+    /// The attributes of the queue, shared with its entry in the catalog.
     pub(crate) attributes: Arc<QueueAttributes>,
     pub(crate) messages: Messages,
     /// Empty in a standard queue.
@@ -48,12 +50,12 @@ impl Partition {
         }
     }
 
-    /// The approximate memory of its messages and ids.
+    /// The approximate memory of the messages and deduplication ids, in bytes.
     pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> u64 {
         (self.messages.memory_bytes(rules) + self.deduplication.memory_bytes()) as u64
     }
 
-    /// The memory that is kept free so that all of its messages can become dead letters.
+    /// The memory that is kept free so that all messages can become dead letters. It is 0 without a redrive policy.
     pub(crate) fn reserved_bytes(&self, rules: RulesVersion) -> u64 {
         let policy = self.attributes.redrive_policy.as_ref();
         policy.map_or(0, |_| self.messages.dead_letter_growth_bytes(rules))
@@ -102,13 +104,13 @@ impl Partitions {
         }
     }
 
-    /// For snapshots, in the order of keys. Partitions are yielded, and thus freed, one by one.
+    /// The partitions for a snapshot, in the order of their keys. They are yielded, and thus freed, one by one.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = Partition> + Send {
         let partitions = self.by_queue.into_iter();
         partitions.map(|(_, partition)| Arc::unwrap_or_clone(partition))
     }
 
-    /// For tests and injected bugs.
+    /// Applies a change to every partition. Used by tests and injected bugs.
     pub(crate) fn change_each(&mut self, change: impl Fn(&mut Partition)) {
         let queues: Vec<QueueKey> = self.iter().map(|(key, _)| key.clone()).collect();
         for key in queues {
@@ -118,7 +120,7 @@ impl Partitions {
         }
     }
 
-    /// For an injected bug.
+    /// Clears the deduplication memory of all queues. Only an injected bug does this.
     pub(crate) fn forget_duplicates(&mut self) {
         self.change_each(|it| it.deduplication = Deduplication::default());
     }

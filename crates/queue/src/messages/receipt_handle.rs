@@ -1,10 +1,12 @@
 //! Receipt handles, which identify a delivery of a message.
 //!
 //! As text, a handle is base64url (without padding) of 33 bytes: version 1, queue, message, receive count, token
-//! (big-endian), and a CRC32C of these, which distinguishes malformed handles from outdated ones. A dot takes
-//! the place of each dash: the handles of AWS have none, and its extended client for Python cuts a handle off there.
+//! (big-endian), and a CRC32C of these, which distinguishes malformed handles from outdated ones. Each dash of the text
+//! is replaced by a dot, because the extended client of AWS for Python cuts a handle off at a dash.
 //!
 //! In a spread queue, the key of the message [names its partition](MessageKey::partition).
+//!
+//! The [glossary](crate#glossary) explains *partition* and *spread queue*.
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,7 +23,7 @@ use crate::ids::{MessageKey, QueueId};
 pub struct ReceiptHandle {
     /// The queue that issued the handle.
     pub queue: QueueId,
-    /// The message.
+    /// The key of the message in its queue.
     pub message: MessageKey,
     /// The receive count at this delivery.
     pub receive_count: u32,
@@ -39,7 +41,7 @@ const LENGTH: usize = 1 + 8 + 8 + 4 + 8 + CHECKSUM_LENGTH;
 const CHECKSUM_LENGTH: usize = 4;
 
 impl ReceiptHandle {
-    /// The text with dashes, which is the only one that nodes of version 0.2 accept.
+    /// The handle as plain base64url, with dashes. Nodes of release 0.2 accept only this form.
     pub fn with_dashes(&self) -> String {
         let mut bytes = [0; LENGTH];
         let mut rest = &mut bytes[..];

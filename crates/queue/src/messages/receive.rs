@@ -1,4 +1,6 @@
 //! Receiving messages, including retries with a ReceiveRequestAttemptId.
+//!
+//! The [glossary](crate#glossary) explains *notification*.
 
 use zonemq_bug_injection::{Bug, Limit, is_injected, limit};
 
@@ -10,7 +12,7 @@ use crate::messages::fair_order::Position;
 use crate::messages::receive_attempts::ReceivedBefore;
 use crate::time::{Millis, Seconds};
 
-/// The limit of dead letters that one receive moves. The next receive continues.
+/// The maximum number of dead letters that one receive moves. The next receive continues.
 const DEAD_LETTERS_PER_RECEIVE: usize = 1_000;
 
 /// The result of a receive.
@@ -19,13 +21,14 @@ pub(crate) struct Receipts {
     pub(crate) received: Vec<ReceivedMessage<ContentLocation>>,
     /// Whether any message is a notification of a topic.
     pub(crate) has_notifications: bool,
-    /// Removed from the queue, because they were received too often.
+    /// Messages that were removed from the queue, because they were received too often.
     pub(crate) dead_letters: Vec<Removed>,
 }
 
 impl Messages {
-    /// Receives up to `max` messages and hides them until `now + timeout`. Only a single message may exceed `max_bytes`.
-    /// Messages that were received `most_receives` times are removed as dead letters instead.
+    /// Receives up to `max` messages and hides them until `now + timeout`. Their contents together stay within
+    /// `max_bytes`, unless the first one alone is larger. Messages that were already received `most_receives` times are
+    /// removed as dead letters instead.
     pub(crate) fn receive(
         &mut self,
         queue: QueueId,
@@ -76,6 +79,7 @@ impl Messages {
         receipts
     }
 
+    /// Whether a message has reached the `maxReceiveCount` of the redrive policy, and must become a dead letter.
     fn is_exhausted(&self, key: MessageKey, most_receives: Option<u32>) -> bool {
         let early = u32::from(is_injected(Bug::DeadLetterTooEarly));
         most_receives.is_some_and(|most| {
@@ -97,6 +101,7 @@ impl Messages {
                 let mut left = wanted;
                 let dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
                 let turn = order.first().take(wanted + dead_letters);
+                // Messages that will become dead letters do not count towards `wanted`.
                 let is_wanted = |key: &MessageKey| {
                     let is_wanted = left > 0;
                     left -= usize::from(is_wanted && !self.is_exhausted(*key, most_receives));
@@ -111,6 +116,7 @@ impl Messages {
         }
     }
 
+    /// Moves a visible message in flight until `until`, and adds it to the result of the receive.
     fn deliver(
         &mut self,
         queue: QueueId,
@@ -166,8 +172,8 @@ impl Messages {
         message.as_received(queue, key, sequence_number)
     }
 
-    /// Returns the messages of an earlier attempt with the same id again, and restarts their visibility timeout.
-    /// Returns nothing if any of them was deleted, changed or visible in the meantime.
+    /// Returns the messages of an earlier attempt with the same id again, and restarts their visibility timeout. Returns
+    /// nothing if any of them has since been deleted, become visible, or had its timeout changed.
     pub(crate) fn receive_again(
         &mut self,
         queue: QueueId,

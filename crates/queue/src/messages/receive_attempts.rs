@@ -9,9 +9,11 @@ use crate::collections::memory::{MemoryCounter, allocation_bytes, tree_bytes};
 use crate::ids::MessageKey;
 use crate::time::{Millis, Seconds};
 
+/// How long SQS remembers a receive attempt.
 const WINDOW: Seconds = Seconds(300);
 
-/// A message that was returned. The delivery is unchanged as long as receive count and timeout are the same.
+/// A message that a receive attempt returned. The delivery is unchanged as long as the message still has this receive
+/// count and this end of its visibility timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ReceivedBefore {
     pub(crate) message: MessageKey,
@@ -21,12 +23,14 @@ pub(crate) struct ReceivedBefore {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ReceiveAttempt {
+    /// When the attempt was last made.
     at: Millis,
+    /// The messages that the attempt returned.
     given: Vec<ReceivedBefore>,
 }
 
 impl ReceiveAttempt {
-    /// The memory of its allocations, with the id in both indexes.
+    /// The heap memory of the attempt, including a copy of its id in each of the two indexes.
     fn memory_bytes(&self, id: &str) -> usize {
         2 * allocation_bytes(id.len()) + allocation_bytes(size_of_val(self.given.as_slice()))
     }
@@ -42,6 +46,7 @@ impl ReceiveAttempt {
 pub(crate) struct ReceiveAttempts {
     by_id: BTreeMap<String, ReceiveAttempt>,
     by_age: BTreeSet<(Millis, String)>,
+    /// The heap memory that the attempts and their ids own.
     memory: MemoryCounter,
 }
 
@@ -66,7 +71,7 @@ impl ReceiveAttempts {
             + tree_bytes::<(Millis, String)>(len)
     }
 
-    /// Whether an attempt had expired at this time.
+    /// Whether the oldest attempt was at least five minutes old at `time`.
     pub(crate) fn has_expired(&self, time: Millis) -> bool {
         self.by_age
             .first()

@@ -1,9 +1,13 @@
 //! Redrive: move tasks that return messages from a dead-letter queue.
 //!
 //! Tasks are part of the state, so they continue after a change of leader. The leader proposes
-//! [`MoveMessages`](crate::command::Command::MoveMessages) repeatedly. How many messages a command moves follows from
-//! the rate of the task and the clock, so a change of leader does not double the rate. Each message is moved
-//! atomically. One for another group counts against the rate when it leaves, and as moved when it has arrived.
+//! [`MoveMessages`](crate::command::Command::MoveMessages) repeatedly. The number of messages that a command moves
+//! follows from the rate of the task and the time since its start, so repeated commands cannot exceed the rate. For
+//! example, a task with 10 messages per second may have moved 26 after 2.5 seconds: 25, and one at the start. Each
+//! message is moved atomically. A message for another Raft group counts against the rate when it enters the channel, and
+//! counts as moved when it is acknowledged.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *router*.
 
 pub mod move_task;
 
@@ -21,7 +25,7 @@ use crate::messages::redrive::move_task::{MoveFailure, MoveTask, MoveTaskStatus}
 use crate::state::{Context, State};
 use crate::time::Millis;
 
-/// The limit of one command, so that it does not delay others for long.
+/// The maximum number of messages that one command moves, so that it does not delay other commands for long.
 const MESSAGES_PER_COMMAND: u64 = 500;
 
 impl State {
@@ -42,7 +46,8 @@ impl State {
         if let Some(destination) = destination.filter(|it| self.is_home_of(it)) {
             self.check_move_destination(source, destination)?;
         }
-        // With several groups, its sources may be in any of them.
+        // With queue groups, the queues that use this one as their dead-letter queue may be in other groups. The router
+        // has checked that.
         if !self.catalog.is_dead_letter_queue(source) && !self.channels.are_used() {
             return Err(CommandError::MoveSourceIsNotDeadLetterQueue);
         }
@@ -271,16 +276,18 @@ impl State {
     }
 }
 
-/// What became of a message that was to be moved.
+/// The result of an attempt to move one message.
 enum Step {
+    /// The message is in its destination queue.
     Arrived,
-    /// It is in a channel.
+    /// The message is in a channel to another Raft group.
     InTransit,
     ChannelFull,
     NothingLeft,
 }
 
-/// The number of messages that the task may move now, if so many partitions share its rate.
+/// The number of messages that the task may move now. `parts` partitions share its rate equally, and `in_transit` of its
+/// messages are in channels.
 fn allowance(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> u64 {
     let gone = task.moved + in_transit;
     let left = (task.to_move - gone).min(MESSAGES_PER_COMMAND);

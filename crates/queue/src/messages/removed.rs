@@ -1,4 +1,4 @@
-//! Messages that leave their queue for another one, and come back if that one refuses them.
+//! Messages that have left their queue for another queue, and are put back if the destination refuses them.
 
 use std::sync::Arc;
 
@@ -13,14 +13,15 @@ use crate::message::ContentLocation;
 use crate::time::Millis;
 use crate::topics::subscription::Notification;
 
-/// A message with all that its queue knew of it.
+/// A message outside of any queue, with all data that is needed to put it back.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Removed {
     key: MessageKey,
     message: StoredMessage,
+    /// When the retention period began in the queue that the message has left.
     retention_start: Millis,
     history: Option<DeadLetterHistory>,
-    /// Not part of the encoding of the message.
+    /// The data of the SNS envelope, which the encoding of `message` does not include.
     notification: Option<Arc<Notification>>,
 }
 
@@ -41,7 +42,7 @@ impl Removed {
         self.message.content
     }
 
-    /// The same message, whose content has been copied to the log of another group.
+    /// Replaces the location of the content, after it has been copied to the log of another Raft group.
     pub(crate) fn stored_at(mut self, content: ContentLocation) -> Removed {
         self.message.content = content;
         self
@@ -62,6 +63,7 @@ impl Messages {
         Some(removed)
     }
 
+    /// A message as [`take`](Self::take) returns it, without removing it from the queue.
     pub(super) fn copy(&self, key: MessageKey) -> Option<Removed> {
         let mut message = self.by_key.get(key)?.into_owned();
         let (history, retention_start) = (message.history(), message.sent_at);
@@ -78,7 +80,7 @@ impl Messages {
         })
     }
 
-    /// The message in the form in which this queue stores it.
+    /// Converts a message that arrives from a queue into the form in which this queue stores it.
     pub(super) fn adopt(&mut self, removed: Removed) -> StoredMessage {
         let mut message = removed.message;
         if let Some(notification) = removed.notification {

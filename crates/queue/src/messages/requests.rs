@@ -1,4 +1,6 @@
 //! SendMessage, ReceiveMessage, DeleteMessage and ChangeMessageVisibility, with their batch variants.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *home*, *partition*, *spread queue* and *work budget*.
 
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -23,8 +25,8 @@ impl State {
         Ok(self.maintain(key, context)?.0)
     }
 
-    /// Like [`touch`](Self::touch), but `None` if more messages have expired than one batch could drop. Until all are
-    /// dropped, no messages are received or moved, since expired ones could be among them.
+    /// Like [`touch`](Self::touch), but returns `None` if more messages have expired than one batch could drop. Until all
+    /// are dropped, no messages are received or moved, since expired ones could be among them.
     pub(crate) fn touch_to_take(
         &mut self,
         key: &QueueKey,
@@ -34,6 +36,8 @@ impl State {
         Ok((!holds_expired).then_some(partition))
     }
 
+    /// Ends delays and timeouts that are due, and drops expired data. Returns the partition, and whether it still has
+    /// expired messages.
     fn maintain(
         &mut self,
         key: &QueueKey,
@@ -62,13 +66,14 @@ impl State {
     ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
+        // The home of a spread FIFO queue declines messages that belong to the owners of their message groups.
         let mut passed_on = self.passed_on(key, messages).into_iter();
         let partition = self.touch(key, context)?;
         if rules.leave_gaps() {
             partition.messages.leave_gap();
         }
         if rules.match_sqs_exactly() && !partition.can_name(messages) {
-            // The whole request fails.
+            // A missing deduplication id fails the whole request, and not only its message.
             return Err(CommandError::DeduplicationIdMissing);
         }
         let mut sent = Vec::with_capacity(messages.len());
@@ -87,6 +92,7 @@ impl State {
             if let Ok((_, Some(visible_at))) = accepted {
                 context.report_visible_at(key, clock.stamp_of(visible_at));
             }
+            // A duplicate is answered with the id of its original.
             if accepted
                 .as_ref()
                 .is_ok_and(|(sent, _)| sent.id != logged.identity.id)
@@ -229,7 +235,7 @@ impl State {
 }
 
 impl Partition {
-    /// Whether each message has a deduplication id or gets one from its body, if it needs one.
+    /// Whether each message has a deduplication id, or can get one from its body. Always true in a standard queue.
     pub(crate) fn can_name(&self, messages: &[NewMessage]) -> bool {
         let mut ids = messages
             .iter()

@@ -1,7 +1,10 @@
-//! The visible messages that went to the back of a standard queue, by their positions there.
+//! The visible messages that went to the back of a standard queue after several deliveries, ordered by their new
+//! positions.
 //!
-//! Messages that go back together keep their order, so the distance from key to position is the same for many of them.
-//! For new dead letters it is always 1. Such messages share a bitmap of 64 positions.
+//! A map from position to key would need an entry for each message. But messages that go to the back together keep their
+//! order, so many have the same distance from key to position (always 1 for new dead letters). Messages with the same
+//! distance and the same block of 64 positions therefore share one bitmap. For example, the keys 10, 11 and 12 at the
+//! positions 130, 131 and 132 are the bits 2, 3 and 4 of the bitmap for block 2 and distance 120.
 
 use super::fair_order::Position;
 use crate::collections::key_set::KEYS_IN_A_WORD;
@@ -20,7 +23,7 @@ pub(super) enum Requeued {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Bitmaps {
-    /// By the position divided by 64, and the distance. No bitmap is empty.
+    /// The bitmaps by block (position divided by 64) and distance (position minus key). No bitmap is empty.
     words: PagedMap<(u64, u64), u64>,
     len: usize,
 }
@@ -31,6 +34,7 @@ impl Default for Requeued {
     }
 }
 
+/// The block and distance under which the bitmap of a message is stored, and the mask of its bit.
 fn split(position: Position, key: MessageKey) -> ((u64, u64), u64) {
     let word = (position.0 / KEYS_IN_A_WORD, position.0.wrapping_sub(key.0));
     (word, 1 << (position.0 % KEYS_IN_A_WORD))
@@ -58,7 +62,7 @@ impl Bitmaps {
         self.len -= 1;
     }
 
-    /// Looks at up to 64 bitmaps.
+    /// The message with the lowest position. This compares the bitmaps of the first block, which are at most 64.
     fn first(&self) -> Option<(Position, MessageKey)> {
         let (&(first, _), _) = self.words.first()?;
         let words = self.words.iter().take_while(|((it, _), _)| *it == first);
@@ -88,7 +92,7 @@ impl Requeued {
         }
     }
 
-    /// Whether the message was not in the set.
+    /// Adds a message. Returns whether it was not in the set.
     pub(super) fn insert(&mut self, position: Position, key: MessageKey) -> bool {
         match self {
             Requeued::One(None) => *self = Requeued::One(Some((position, key))),
@@ -123,7 +127,7 @@ impl Requeued {
         }
     }
 
-    /// How much more these messages take on a node of release 0.4, in a map from positions to keys.
+    /// The extra memory that these messages take on a node of release 0.4, which has a map from positions to keys.
     pub(super) fn saved_bytes(&self) -> usize {
         const SMALLEST_MAP_BYTES: usize = 304;
         const ENTRY_BYTES: usize = 18;

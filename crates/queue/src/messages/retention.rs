@@ -1,4 +1,10 @@
-//! Retention: when messages expire.
+//! Retention: finds the message that expires next.
+//!
+//! Most messages expire in the order of their keys. Dead letters in a standard queue do not, because they keep the age
+//! that they had in their source queue. They have an index by age, which lists only the oldest dead letter of each page
+//! of 64 keys. When that letter is removed, its page is scanned for the next one.
+//!
+//! The [glossary](crate#glossary) explains *dead letter*.
 
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -11,11 +17,14 @@ use crate::ids::MessageKey;
 use crate::state::skipped_time::SkippedTime;
 use crate::time::{Millis, Seconds};
 
-/// The dead letters of a standard queue by age. Only the oldest of each page is listed, so this takes little memory.
+/// The index by age of the dead letters in a standard queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Older {
+    /// The send time and key of the oldest dead letter of each page.
     by_age: PagedSet<(Millis, MessageKey)>,
+    /// The same entries as in `by_age`, by page.
     by_page: PagedMap<PageNumber, (Millis, MessageKey)>,
+    /// The number of all dead letters, listed or not.
     len: u64,
 }
 
@@ -36,7 +45,7 @@ impl Older {
         }
     }
 
-    /// Called when the letter has left `messages`.
+    /// Removes a dead letter from the index. It must already have been removed from `messages`.
     pub(super) fn remove(&mut self, key: MessageKey, messages: &Pages) {
         self.len -= 1;
         let page = PageNumber::of(key);
@@ -63,7 +72,7 @@ impl Older {
         self.by_age.memory_bytes() + self.by_page.memory_bytes()
     }
 
-    /// What the list takes on a node of release 0.4, which has an entry for each letter.
+    /// The memory of the index on a node of release 0.4, which has an entry for each dead letter.
     pub(super) fn unpacked_bytes(&self) -> usize {
         const ENTRY_BYTES: usize = 18;
         usize::try_from(self.len).unwrap_or(0) * ENTRY_BYTES
@@ -76,6 +85,7 @@ impl Messages {
         matches!(self.order, Order::Standard(_)) && message.dead_letter_source().is_some()
     }
 
+    /// Adds a message to the index by which it expires.
     pub(super) fn age(&mut self, key: MessageKey, message: &StoredMessage) {
         if self.keeps_its_age(message) {
             self.older.insert(message.sent_at, key);

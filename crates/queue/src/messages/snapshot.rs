@@ -18,7 +18,7 @@ use crate::topics::subscription::{Heading, Notification};
 /// A part of a snapshot, much smaller than a chunk. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum MessagesPart {
-    /// The first part.
+    /// The counters of the queue. This part comes first.
     Numbers {
         next: u64,
         became_receivable: u64,
@@ -28,9 +28,9 @@ pub(crate) enum MessagesPart {
     /// Data of a message group in a standard queue besides its messages.
     Group(Arc<str>, GroupMemory),
     Page(PageNumber, Arc<Page>),
-    /// For a dead letter on one of the pages.
+    /// The history of a dead letter on one of the preceding pages.
     DeadLetterHistory(MessageKey, DeadLetterHistory),
-    /// For a message on the preceding page.
+    /// The envelope data of a message on the preceding page.
     Notification(MessageKey, Arc<Notification>),
 }
 
@@ -48,7 +48,7 @@ impl MessagesPart {
 }
 
 impl Messages {
-    /// In the order that [`restore`](Self::restore) requires.
+    /// The parts for a snapshot, in the order that [`restore`](Self::restore) requires.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MessagesPart> + Send {
         let numbers = MessagesPart::Numbers {
             next: self.next,
@@ -162,13 +162,14 @@ impl Messages {
                 order.receive(key, group_of(group.cloned()));
             }
         }
+        // Stores the copy whose names are shared with the other messages.
         if message.group().is_some() || message.dead_letter_source().is_some() {
             *self.by_key.get_mut(key)? = message;
         }
         Some(())
     }
 
-    /// Called after the last part. `None` if parts are missing.
+    /// Completes the indexes after the last part. `None` if parts are missing.
     pub(crate) fn finish_restoring(&mut self) -> Option<()> {
         match &mut self.order {
             Order::Standard(order) => order.finish_restoring(),

@@ -1,4 +1,6 @@
-//! A message as stored in the state.
+//! The fields of one message in the state. Its content stays in the log.
+//!
+//! The [glossary](crate#glossary) explains *dead letter*, *notification* and *rules*.
 
 use std::sync::Arc;
 
@@ -25,7 +27,7 @@ pub(crate) struct StoredMessage {
     visibility: PackedVisibility,
     /// The start of the retention period.
     pub(super) sent_at: Millis,
-    /// This and the next field are only valid once the message was received.
+    /// When the message was first received. Only valid if `receive_count` is not 0, like `last_received_at`.
     pub(super) first_received_at: Millis,
     pub(super) last_received_at: Millis,
     pub(super) receive_count: u32,
@@ -89,12 +91,12 @@ impl StoredMessage {
         self.optional.set_notification(notification);
     }
 
-    /// `None` unless it became a dead letter under rules 3 or later.
+    /// The data from the message's previous queues. `None` unless it became a dead letter under rules 3 or later.
     pub(super) fn history(&self) -> Option<DeadLetterHistory> {
         self.optional.history()
     }
 
-    /// Only for a message with a dead-letter source.
+    /// Sets the data from previous queues. The message must already have a dead-letter source.
     pub(super) fn set_history(&mut self, history: DeadLetterHistory) {
         self.optional.set_history(history);
     }
@@ -104,7 +106,8 @@ impl StoredMessage {
         self.optional.keep_encoded();
     }
 
-    /// Whether it is a notification whose data is stored separately, and has no other optional fields.
+    /// Whether the message is a notification without other optional fields, whose envelope data is stored beside it, as
+    /// in a snapshot.
     pub(super) fn has_empty_fields(&self) -> bool {
         self.optional.is_empty()
     }
@@ -113,7 +116,7 @@ impl StoredMessage {
         self.optional = Optional::empty();
     }
 
-    /// How often its queue has delivered it, without the deliveries of previous queues.
+    /// How often the current queue has delivered the message, without the deliveries by previous queues.
     pub(super) fn own_deliveries(&self) -> u32 {
         let history = self.history();
         let history = history.filter(|_| !is_injected(Bug::ReceivesElsewhereCount));
@@ -121,7 +124,7 @@ impl StoredMessage {
             .saturating_sub(history.map_or(0, |it| it.receive_count))
     }
 
-    /// When it was first sent, as shown to receivers.
+    /// When the message was first sent, as shown to receivers.
     pub(super) fn first_sent_at(&self) -> Millis {
         match self.history() {
             Some(history) if history.moved_at().is_none() => history.sent_at,
@@ -137,7 +140,7 @@ impl StoredMessage {
         self.visibility = visibility.into();
     }
 
-    /// The approximate memory of its own allocations.
+    /// The approximate heap memory of the optional fields, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         self.optional.memory_bytes()
     }
@@ -161,11 +164,11 @@ impl StoredMessage {
         let source = self.dead_letter_source().map_or(0, |key| {
             key.account.len() + key.region.len() + key.name.len()
         });
-        // Up to 17 bytes for ids and 9 for other numbers.
+        // The longest variable-length encoding of each field: 17 bytes for an id, 9 for a `u64` and 5 for a `u32`.
         17 + 3 * 9 + 2 * 5 + 10 + 4 * 9 + 5 + 1 + 2 * 3 + group + 4 + source + 18
     }
 
-    /// Whether this delivery is in flight.
+    /// Whether the delivery that the handle names is the latest one, and still in flight.
     pub(super) fn is_delivery_in_flight(&self, handle: &ReceiptHandle) -> bool {
         let is_current =
             handle.receive_count == self.receive_count || is_injected(Bug::OldHandleWorks);
@@ -205,21 +208,25 @@ pub(crate) struct DeadLetterHistory {
     /// Deliveries by previous queues. ApproximateReceiveCount includes them, the redrive policy of the current queue
     /// does not.
     pub(super) receive_count: u32,
-    /// When the message was first sent, as shown to receivers. With the bit [`IS_TIME_OF_MOVE`], the message has kept that
-    /// time itself, and this one is when it became a dead letter.
+    /// One of two times, in one field because the encoding cannot change. Without the bit [`IS_TIME_OF_MOVE`], this is
+    /// when the message was first sent. With the bit, it is when the message became a dead letter, and the message's own
+    /// `sent_at` is still its first send time.
     pub(super) sent_at: Millis,
 }
 
+/// See [`DeadLetterHistory::sent_at`].
 const IS_TIME_OF_MOVE: u64 = 1 << 63;
 
 impl DeadLetterHistory {
-    /// For a dead letter that was first sent at `sent_at`, and already has its new start of the retention period.
+    /// The history of a message that becomes a dead letter now, and was first sent at `sent_at`. `letter.sent_at` must
+    /// already be the start of its retention period in the dead-letter queue.
     pub(super) fn new(
         letter: &StoredMessage,
         sent_at: Millis,
         now: Millis,
         rules: RulesVersion,
     ) -> DeadLetterHistory {
+        // If the letter itself still has its first send time, the field is free for the time of the move.
         let has_room = letter.sent_at == sent_at && rules.keep_time_of_move();
         DeadLetterHistory {
             receive_count: letter.receive_count,
@@ -231,7 +238,8 @@ impl DeadLetterHistory {
         }
     }
 
-    /// `None` if the retention period of the letter began with its move, or if that was before rules 14.
+    /// When the message became a dead letter. `None` if its retention period began with the move, or if the move was
+    /// before rules 14.
     pub(super) fn moved_at(self) -> Option<Millis> {
         self.sent_at.0.checked_sub(IS_TIME_OF_MOVE).map(Millis)
     }

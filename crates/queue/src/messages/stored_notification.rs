@@ -1,4 +1,6 @@
 //! The data of a notification as stored in the state.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *heading* and *notification*.
 
 use std::sync::Arc;
 
@@ -9,17 +11,18 @@ use crate::time::Millis;
 use crate::topics::published::Published;
 use crate::topics::subscription::{Heading, Notification};
 
-/// A [`Notification`] as stored in a queue.
+/// The SNS envelope data of a message in a queue: a [`Notification`] in a compact form.
 ///
-/// Each copy has its own id and time. A shared allocation for them would save little, and would cost a subscriber that
-/// falls behind the others much more.
+/// A published message has a *copy* in the queue of each subscriber, and each copy repeats the id and time of the
+/// publish. A shared allocation for them would save little, and would cost a subscriber that falls behind the others much
+/// more.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StoredNotification {
     pub(super) origin: Arc<Origin>,
-    /// As bytes, which need no alignment.
+    /// The id that the publisher received, as bytes so that the struct needs no 16-byte alignment.
     pub(super) id: [u8; 16],
     pub(super) published_at: Millis,
-    /// Shared by all copies of the message. `None` for [`Heading::Plain`].
+    /// The subject and sequence number, shared by all copies of the message. `None` for [`Heading::Plain`].
     pub(super) heading: Option<Arc<Heading>>,
 }
 
@@ -31,7 +34,8 @@ pub(super) struct Origin {
 }
 
 impl StoredNotification {
-    /// `share` is called unless the heading is plain.
+    /// Converts a notification from a snapshot or a channel. `share` returns the allocation for its heading, and is not
+    /// called for a plain one.
     pub(super) fn new(
         notification: &Notification,
         origins: &mut Interner<Origin>,
@@ -49,6 +53,7 @@ impl StoredNotification {
         }
     }
 
+    /// The envelope data for one subscription's copy of a published message.
     pub(super) fn of_copy(
         published: &Published,
         subscription: SubscriptionId,
@@ -70,7 +75,7 @@ impl StoredNotification {
         &self.origin.topic
     }
 
-    /// The form for replies, snapshots and channels.
+    /// The notification in the form that replies, snapshots and channels use.
     pub(super) fn unpacked(&self) -> Arc<Notification> {
         Arc::new(Notification {
             topic: Arc::clone(self.topic()),
@@ -81,13 +86,14 @@ impl StoredNotification {
         })
     }
 
-    /// The memory of its heading.
+    /// The heap memory of the heading, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         self.heading.as_deref().map_or(0, heading_bytes)
     }
 }
 
-/// The memory of a heading. It counts for each copy, because any of them may be the last one that is left.
+/// The memory of a heading. Every subscriber's copy of the message counts it, although they share it, because any of them
+/// may be the last one that is left.
 pub(super) fn heading_bytes(heading: &Heading) -> usize {
     let subject = heading.subject().map_or(0, |it| arc_bytes(it.len()));
     arc_bytes(size_of::<Heading>()) + subject

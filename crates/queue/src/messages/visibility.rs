@@ -1,4 +1,6 @@
 //! Whether a stored message is visible, delayed or in flight.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,9 +9,10 @@ use crate::time::Millis;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Visibility {
-    /// Visible in its original position.
+    /// The message is visible, at the position of its key.
     Visible,
-    /// Visible behind the others: in a standard queue after several deliveries, in a FIFO queue after a delivery.
+    /// Visible at a later position than its key: in a standard queue after three deliveries, in a FIFO queue after any
+    /// delivery.
     VisibleAtTheBack(Position),
     Delayed {
         until: Millis,
@@ -17,7 +20,7 @@ pub(super) enum Visibility {
     InFlight {
         until: Millis,
     },
-    /// Hidden by the current delay of its FIFO queue. Since rules 8.
+    /// The message is hidden by the current delay of its FIFO queue. Since rules 8.
     DelayedByQueue,
 }
 

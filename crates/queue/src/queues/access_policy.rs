@@ -1,12 +1,14 @@
 //! AddPermission and RemovePermission, which add and remove statements of an access policy by label. The rest of the
 //! policy stays as written. Queues have no policy by default, topics have one.
+//!
+//! The [glossary](crate#glossary) explains *partition*.
 
 use serde_json::{Value, json};
 
 use crate::command::CommandError;
 use crate::ids::{QueueKey, TopicKey};
 
-/// The limit of AWS.
+/// The maximum number of statements in a policy, as in AWS.
 const STATEMENT_LIMIT: usize = 20;
 
 /// The statement that AddPermission adds.
@@ -15,7 +17,7 @@ pub(crate) struct Permission<'c> {
     pub(crate) label: &'c str,
     pub(crate) accounts: &'c [String],
     pub(crate) actions: &'c [String],
-    /// The partition of its ARNs.
+    /// The AWS partition in the statement's ARNs, such as `aws-cn`.
     pub(crate) partition: &'c str,
 }
 
@@ -77,6 +79,7 @@ fn of_topic_named(topic: &TopicKey, arn: &str) -> Value {
     })
 }
 
+/// Adds a statement for `resource` to a policy. `service` is the prefix of its actions: `SQS` or `SNS`.
 fn with(
     mut policy: Value,
     resource: &str,
@@ -138,13 +141,13 @@ pub(crate) fn without_statement(
     Ok(Some(policy.to_string()))
 }
 
-/// `sqs` and `sns` have checked that a policy is a JSON object.
+/// Parses a policy. The crates `sqs` and `sns` have checked that it is a JSON object.
 fn parsed(policy: Option<&str>) -> Option<Value> {
     let policy: Value = serde_json::from_str(policy?).ok()?;
     policy.is_object().then_some(policy)
 }
 
-/// A policy can have a single statement instead of a list.
+/// The statements of a policy, which can have a single statement instead of a list.
 fn statements(policy: &Value) -> Vec<Value> {
     match policy.get("Statement") {
         Some(Value::Array(statements)) => statements.clone(),

@@ -1,4 +1,6 @@
 //! The queue attributes that clients can set, typed and with the defaults of AWS.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *queue group* and *spread queue*.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +12,15 @@ use crate::time::{Millis, Seconds};
 /// The attributes of a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct QueueAttributes {
-    /// 0 to 900, default 0.
+    /// `DelaySeconds`: 0 to 900, default 0.
     pub delay: Seconds,
-    /// Bytes, 1024 to 1048576, default 1048576.
+    /// `MaximumMessageSize` in bytes: 1024 to 1048576, default 1048576.
     pub maximum_message_size: u32,
-    /// 60 to 1209600, default 345600.
+    /// `MessageRetentionPeriod`: 60 to 1209600, default 345600 (four days).
     pub message_retention_period: Seconds,
-    /// 0 to 20, default 0.
+    /// `ReceiveMessageWaitTimeSeconds`: 0 to 20, default 0.
     pub receive_message_wait_time: Seconds,
-    /// 0 to 43200, default 30.
+    /// `VisibilityTimeout`: 0 to 43200, default 30.
     pub visibility_timeout: Seconds,
     /// `Some` for FIFO queues, and only for these.
     pub fifo: Option<FifoAttributes>,
@@ -39,7 +41,8 @@ pub struct FifoAttributes {
     pub content_based_deduplication: bool,
     /// Whether duplicates are detected in the queue or in each message group.
     pub deduplication_scope: DeduplicationScope,
-    /// Throughput is not limited, but only a queue with the limit per message group can be [spread](crate::spread).
+    /// `FifoThroughputLimit`. zonemq does not limit throughput, but only a queue with the limit per message group can be
+    /// [spread](crate::spread).
     pub throughput_limit: FifoThroughputLimit,
 }
 
@@ -65,11 +68,11 @@ pub enum FifoThroughputLimit {
 /// Server-side encryption.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Encryption {
-    /// Whether keys of SQS are used. Default: true. Setting a KMS key turns it off.
+    /// `SqsManagedSseEnabled`: whether the default key is used. Default: true. Setting a KMS key turns it off.
     pub sqs_managed: bool,
     /// The KMS key.
     pub kms_master_key_id: Option<String>,
-    /// 60 to 86400, default 300.
+    /// `KmsDataKeyReusePeriodSeconds`: 60 to 86400, default 300.
     pub kms_data_key_reuse_period: Seconds,
 }
 
@@ -87,7 +90,8 @@ impl Encryption {
 pub struct RedrivePolicy {
     /// The dead-letter queue.
     pub dead_letter_queue: QueueKey,
-    /// 1 to 1000. A message with as many deliveries is moved at the next receive.
+    /// `maxReceiveCount`: 1 to 1000. A message that was delivered this many times is moved by the next receive that
+    /// reaches it.
     pub max_receive_count: u32,
 }
 
@@ -163,9 +167,9 @@ pub struct AttributeChanges {
 /// A change of an optional attribute.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Change<T> {
-    /// Set it to this value.
+    /// Sets the attribute to this value.
     Set(T),
-    /// Remove it: the client sent an empty value.
+    /// Removes the attribute, because the client sent an empty value.
     Remove,
 }
 
@@ -329,15 +333,15 @@ pub struct QueueDescription {
     pub attributes: QueueAttributes,
     /// When the queue was created.
     pub created_at: Millis,
-    /// When its attributes were last changed.
+    /// When the attributes were last changed.
     pub last_modified_at: Millis,
-    /// Visible messages. The count is exact, except that it can include expired messages if there are more than one
-    /// batch can drop.
+    /// The number of visible messages. It is exact, unless more messages have expired than one batch can drop.
     pub visible: u64,
     /// Messages that were received, and neither deleted nor visible again.
     pub in_flight: u64,
     /// Messages whose delay has not ended.
     pub delayed: u64,
-    /// Message groups of a standard queue with so many messages in flight that others go first.
+    /// The number of message groups in a standard queue that have such a large share of the messages in flight that other
+    /// groups go first.
     pub noisy_groups: u64,
 }

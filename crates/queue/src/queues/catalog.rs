@@ -1,4 +1,6 @@
-//! Queues without their messages: names, attributes, tags and dead-letter relations.
+//! The catalog: all queues without their messages, with their names, attributes, tags and dead-letter relations.
+//!
+//! The [glossary](crate#glossary) explains *home*, *recovery* and *spread queue*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -19,11 +21,11 @@ use crate::queues::attributes::{
 use crate::queues::entry::CatalogEntry;
 use crate::time::{Millis, Seconds};
 
-/// The waiting time of AWS after DeleteQueue and between purges.
+/// How long a name stays reserved after DeleteQueue, and the minimum time between two purges, as in AWS.
 const COOLDOWN: Seconds = Seconds(60);
-/// Deleted queues that one command removes from the list.
+/// The maximum number of recently deleted queues that one command forgets.
 const EVICTIONS_PER_COMMAND: usize = 100;
-/// As recommended by AWS.
+/// The maximum number of tags of a queue, as recommended by AWS.
 const TAG_LIMIT: usize = 50;
 
 /// All queues, and the names of recently deleted queues.
@@ -31,10 +33,11 @@ const TAG_LIMIT: usize = 50;
 pub(crate) struct Catalog {
     /// Entries are shared with clones of the state until one of them changes an entry.
     queues: PagedMap<QueueKey, Arc<CatalogEntry>>,
+    /// The number of queue ids that were assigned.
     created: u64,
     /// Pairs of dead-letter queue and source. The dead-letter queue may have been deleted.
     dead_letter_sources: PagedSet<(QueueKey, QueueKey)>,
-    /// Queues that were deleted in the last minute, and some older ones.
+    /// When each recently deleted queue was deleted. This has all of the last minute, and possibly some older ones.
     deleted: PagedMap<QueueKey, Millis>,
     deleted_by_age: PagedSet<(Millis, QueueKey)>,
 }
@@ -48,7 +51,7 @@ pub(crate) struct CatalogHead {
 }
 
 impl Catalog {
-    /// For snapshots. Entries come in the order of their keys.
+    /// The parts for a snapshot: the head, and the entries in the order of their keys.
     pub(crate) fn into_parts(
         self,
     ) -> (
@@ -166,7 +169,7 @@ impl Catalog {
         );
     }
 
-    /// No new queue gets this id, which the group had assigned before it was set back.
+    /// Makes sure that no new queue gets this id, which this Raft group had assigned before a recovery set it back.
     pub(crate) fn reserve(&mut self, id: QueueId, channels: &Channels) {
         let number = id.0.saturating_sub(channels.queue_ids_from().0);
         self.created = self.created.max(number);
@@ -185,8 +188,8 @@ impl Catalog {
         Ok(())
     }
 
-    /// Removes a limited number, which exceeds the number that is added: a hundred thousand at once would block the
-    /// node.
+    /// Forgets queues that were deleted more than a minute ago. One call removes a limited number, because a hundred
+    /// thousand at once would block the node. Each deletion adds only one, so the list still shrinks.
     fn forget_deleted(&mut self, now: Millis) {
         for _ in 0..EVICTIONS_PER_COMMAND {
             let Some((at, key)) = self.deleted_by_age.first() else {
@@ -225,7 +228,8 @@ impl Catalog {
         Ok(())
     }
 
-    /// Checks that need all attributes of the queue, or other queues of this group.
+    /// Runs the checks that the protocol layer cannot do, because they need all attributes of the queue, or other queues
+    /// of this Raft group.
     fn check(
         &self,
         key: &QueueKey,
@@ -247,7 +251,7 @@ impl Catalog {
         }
     }
 
-    /// Whether a queue of this group can take the dead letters of `key`.
+    /// Checks that `target`, a queue of this Raft group, may be the dead-letter queue of `key`.
     pub(crate) fn check_dead_letter_queue(
         &self,
         key: &QueueKey,
@@ -265,6 +269,7 @@ impl Catalog {
         }
     }
 
+    /// Updates `dead_letter_sources` for a queue whose attributes change from `old` to `new`.
     fn note_dead_letter_queue(
         &mut self,
         key: &QueueKey,
@@ -303,7 +308,7 @@ impl Catalog {
             .map(|(_, source)| source)
     }
 
-    /// Each dead-letter queue with each of its sources, in order.
+    /// All pairs of a dead-letter queue and one of its source queues, in order.
     pub(crate) fn dead_letter_links(&self) -> impl Iterator<Item = &(QueueKey, QueueKey)> {
         self.dead_letter_sources.iter()
     }

@@ -1,4 +1,6 @@
 //! A queue in the catalog.
+//!
+//! The [glossary](crate#glossary) explains *partition* and *spread queue*.
 
 use std::sync::Arc;
 
@@ -27,11 +29,12 @@ impl CatalogEntry {
         2048 + self.text_bytes()
     }
 
-    /// The approximate memory of the queue, with its name and its empty partition.
+    /// The approximate memory of the queue in bytes, with its name and its empty partition.
     pub(crate) fn memory_bytes(&self) -> usize {
         1536 + self.text_bytes() + tree_bytes::<(String, String)>(self.tags.len())
     }
 
+    /// The size of the policy and the tags.
     fn text_bytes(&self) -> usize {
         let tags = self.tags.iter();
         let tags = tags.map(|(key, value)| 8 + key.len() + value.len());
@@ -39,7 +42,7 @@ impl CatalogEntry {
         policy + tags.sum::<usize>()
     }
 
-    /// The entry without the time of its last purge, which each partition has for itself.
+    /// A copy of the entry without the time of the last purge, which each partition of a spread queue keeps for itself.
     pub(crate) fn without_purge(&self) -> CatalogEntry {
         CatalogEntry {
             purged_at: None,

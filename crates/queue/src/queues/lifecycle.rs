@@ -1,5 +1,7 @@
 //! CreateQueue, GetQueueAttributes, SetQueueAttributes, PurgeQueue and DeleteQueue: the commands that need both the
 //! catalog entry of a queue and its messages.
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition* and *spread queue*.
 
 use std::sync::Arc;
 
@@ -22,7 +24,8 @@ impl State {
         cooldown: Cooldown,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
-        // A partition of the deleted queue would accept messages, and lose them.
+        // A spread queue of this name was deleted, and some groups have not heard of that yet. Their old partitions would
+        // accept messages for the new queue, and lose them.
         if self.has_pending_copies(key)
             && self.catalog.find(key).is_err()
             && !is_injected(Bug::NameReusedEarly)
@@ -68,7 +71,8 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// A new delay of a FIFO queue applies to the messages that wait.
+    /// Reports when the next delayed message of a FIFO queue becomes visible. A new delay of the queue changes that time
+    /// for the messages that are already delayed.
     pub(crate) fn report_end_of_delay(&mut self, key: &QueueKey, context: &mut Context<'_>) {
         let clock = self.clock;
         if key.is_fifo()
@@ -119,7 +123,8 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// The sources in this group. Only the group of the dead-letter queue knows whether that exists.
+    /// One page of the queues in this Raft group that use `key` as their dead-letter queue. Only the home of `key` can
+    /// check that it exists.
     pub(crate) fn list_dead_letter_sources(
         &self,
         key: &QueueKey,
@@ -134,7 +139,7 @@ impl State {
 
     /// All queues with attributes and counts, as of the last command on each.
     pub fn queues(&self) -> impl Iterator<Item = (&QueueKey, QueueDescription)> {
-        // Both have the same queues in the same order.
+        // The catalog and the partitions have the same queues in the same order.
         let queues = self.catalog.iter().zip(self.partitions.iter());
         queues.map(|((key, entry), (_, partition))| (key, describe(entry, partition)))
     }

@@ -1,5 +1,11 @@
-//! The home of a spread queue copies its settings to all other groups. Channels keep the order and survive changes of
-//! leader, so each copy replaces the one before.
+//! Replicates the settings of a spread queue from its home to all other groups.
+//!
+//! Only the home changes the settings. After each change it sends a *copy* of all of them through the channels. Channels
+//! keep the order and survive changes of leader, so each copy simply replaces the one before. Deletions and the starts of
+//! move tasks travel in the same way. Each copy of the settings has a higher revision than the last. If a recovery sets
+//! the home back, a partition has a higher revision than the home, and the home takes over that partition's settings.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::sync::Arc;
 
@@ -49,7 +55,7 @@ impl State {
         })
     }
 
-    /// Whether a queue group has not acknowledged the latest copy of this queue.
+    /// Whether any queue group has not yet acknowledged a change of this spread queue.
     pub fn has_pending_copies(&self, queue: &QueueKey) -> bool {
         self.channels.has_copies_of(queue)
     }
@@ -91,6 +97,7 @@ impl State {
         self.announce(queue, spread, context);
     }
 
+    /// Records a queue as spread, and sends its settings to all other groups.
     fn announce(&mut self, queue: &QueueKey, spread: Spread, context: &mut Context<'_>) {
         self.spread.by_queue.insert(queue.clone(), spread);
         self.copy_settings(queue, context);
@@ -98,7 +105,8 @@ impl State {
         context.events.push(Event::QueueSpread { queue });
     }
 
-    /// Whether a command must be refused, because its copies would grow a full channel. A deletion frees space.
+    /// Whether a command must be refused, because its copies would grow a full channel. DeleteQueue is never refused,
+    /// since it frees space.
     pub(crate) fn lacks_room_for_copies(&self, command: &Command) -> bool {
         let is_spread = |queue| self.spread_of(queue).is_some();
         self.channels.are_used()
@@ -124,6 +132,7 @@ impl State {
         }
     }
 
+    /// Raises the revision of a spread queue, and sends its settings to all other groups.
     pub(super) fn copy_settings(&mut self, queue: &QueueKey, context: &mut Context<'_>) {
         let entry = self.catalog.find(queue).ok();
         let scope = entry.and_then(|it| Some(it.attributes.fifo?.deduplication_scope));
@@ -152,7 +161,8 @@ impl State {
         }
     }
 
-    /// Creates, updates or removes the partition in this group. The cluster's own group has none.
+    /// Applies a copy from the home: creates, updates or removes the partition in this group, or starts its part of a
+    /// move task. The cluster's own group holds no partition, and only records that the queue is spread.
     pub(crate) fn take_copy(
         &mut self,
         queue: &QueueKey,
@@ -176,7 +186,7 @@ impl State {
             QueueCopy::Deleted => {
                 self.spread.by_queue.remove(queue);
                 self.mark_legacy_policy(queue, [false; 2]);
-                // The only error is that there is no partition.
+                // The deletion only fails if this group has no partition, and then there is nothing to do.
                 let _ = self.delete_queue(queue, context);
             }
             QueueCopy::MoveTask(task) => {
@@ -189,7 +199,8 @@ impl State {
         }
     }
 
-    /// After a recovery, the messages of a partition stay even if the queue has another id now.
+    /// Updates the queue in this group, or creates it with `first` as its first message key. Existing messages stay, even
+    /// if a recovery has given the queue another id.
     fn take_settings(
         &mut self,
         queue: &QueueKey,
@@ -213,12 +224,14 @@ impl State {
         self.report_end_of_delay(queue, context);
     }
 
+    /// Sets whether the queue's access policy is from before rules 8, and whether it is from before rules 10.
     fn mark_legacy_policy(&mut self, queue: &QueueKey, marks: [bool; 2]) {
         self.legacy_policies.mark_queue(queue, marks[0]);
         self.policies_without_partitions.mark_queue(queue, marks[1]);
     }
 
-    /// Whether this is the home of a queue of which another group knows more, so that a recovery must have set it back.
+    /// Whether this is the home of a queue, and knows less of it than `known`, which another group has reported. A
+    /// recovery must then have set the home back.
     pub fn is_behind(&self, queue: &QueueKey, known: Spread) -> bool {
         let revision = self.spread_of(queue).map_or(0, |it| it.revision);
         let knows_less = match self.catalog.find(queue) {
@@ -233,7 +246,7 @@ impl State {
         knows_less && self.is_home_of(queue) && !is_injected(Bug::RecoveredHomePrevails)
     }
 
-    /// Continues from the settings of a partition. The messages at home stay.
+    /// Lets a home that was set back continue from the newer settings of a partition. The messages at home stay.
     fn catch_up_with(&mut self, queue: &QueueKey, newer: &Settings, context: &mut Context<'_>) {
         self.catalog.reserve(newer.entry.id, &self.channels);
         self.take_settings(queue, newer, MessageKey(0), context);
@@ -244,7 +257,8 @@ impl State {
         self.announce(queue, spread, context);
     }
 
-    /// Creates a missing partition without a channel: the copy of the home could be behind messages that wait for it.
+    /// Creates this group's missing partition directly from the settings. A copy from the home might never arrive,
+    /// because it could be in the channel behind messages that wait for this partition.
     fn restore_partition(
         &mut self,
         queue: &QueueKey,
@@ -260,8 +274,8 @@ impl State {
         }
     }
 
-    /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` is what a partition
-    /// has, if any exists: it restores a queue or a change that the home has forgotten.
+    /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` has the settings of a
+    /// partition, if any exists. They restore a queue or a change that the home has forgotten.
     pub(crate) fn restore_spread(
         &mut self,
         queue: &QueueKey,

@@ -1,12 +1,17 @@
-//! Each message group of a spread FIFO queue has an *owner* among the queue groups. Messages that are at home when the
-//! queue is spread stay there, and so does their message group until it is empty. For a new message, the home decides:
+//! The hand-over: how a FIFO queue is spread without reordering or duplicating messages.
 //!
-//! 1. If it knows the deduplication id, this is a duplicate.
-//! 2. If it is the owner, or still has a message of that message group, it accepts the message.
-//! 3. Otherwise it *passes it on*: the router or the group from which it came sends it to the owner.
+//! Each message group of a spread FIFO queue has an *owner* among the queue groups. Messages that are at the home when
+//! the queue is spread stay there, and so does their message group until it is empty. During the hand-over, new messages
+//! therefore go to the home first, which decides:
 //!
-//! A message group that is empty at home therefore stays empty. So it has messages in one partition at a time, and the
-//! third case needs no log entry.
+//! 1. If the home knows the deduplication id, the message is a duplicate.
+//! 2. If the home is the owner, or still has a message of that message group, it accepts the message.
+//! 3. Otherwise it *passes the message on*: it declines, and the router or the sending group sends it to the owner.
+//!
+//! A message group of another owner that is empty at the home therefore stays empty. So it has messages in one partition
+//! at a time, and the third case needs no log entry.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -18,7 +23,7 @@ use crate::messages::partition::Partition;
 use crate::state::{Context, State};
 
 impl State {
-    /// Whether the home of a FIFO queue has messages, or remembers some.
+    /// Whether this FIFO queue has messages, deduplication ids, or messages in channels that may return to it.
     pub(super) fn needs_hand_over(&self, queue: &QueueKey) -> bool {
         let is_used = |it: &Partition| {
             it.messages.len() > 0
@@ -28,7 +33,7 @@ impl State {
         queue.is_fifo() && self.partitions.find(queue).is_ok_and(is_used)
     }
 
-    /// The owner of a message group, if this is the home of a spread FIFO queue that takes no more messages of it.
+    /// The owner of a message group, if this is the home of a spread FIFO queue and must pass that group's messages on.
     pub(crate) fn passes_on(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
         self.spread_of(queue)
             .filter(|_| queue.is_fifo() && self.is_home_of(queue))?;
@@ -40,7 +45,8 @@ impl State {
         (!stays).then_some(owner)
     }
 
-    /// For each message of a send, the error with which the home passes it on. Empty if the queue is not spread.
+    /// For each message of a send, the error with which the home passes it on, or `None` if this partition handles it.
+    /// Empty unless this is a spread FIFO queue.
     pub(crate) fn passed_on(
         &self,
         queue: &QueueKey,
@@ -65,7 +71,8 @@ impl State {
         (!each.is_empty()).then_some(Ok(Outcome::Sent(each)))
     }
 
-    /// What this partition knows of the messages of a send: the replies to their originals, or else `IsSpread`.
+    /// For each message of a send: the reply to its original if this partition knows it as a duplicate, or else
+    /// `IsSpread`.
     pub(crate) fn find_duplicates(&self, queue: &QueueKey, messages: &[NewMessage]) -> Reply {
         let spread = self.spread_of(queue);
         let spread = spread.ok_or(CommandError::QueueDoesNotExist)?;
@@ -87,7 +94,8 @@ impl State {
         partition.deduplication.find(self.clock.now(), &key)
     }
 
-    /// Whether the home of a queue still has messages that other partitions own. Scans its message groups.
+    /// Whether the home of a queue still has messages of message groups that other partitions own. Scans its message
+    /// groups.
     pub fn holds_groups_of_others(&self, queue: &QueueKey) -> bool {
         let is_of_other = |group: &str| self.directory().owner_of(group) != self.channels.group();
         self.partitions.find(queue).is_ok_and(|partition| {
@@ -96,7 +104,8 @@ impl State {
         }) && !is_injected(Bug::HandOverEndsWithMessages)
     }
 
-    /// Lets routers and origins send to the owners directly.
+    /// Ends the hand-over, so that routers and origins send to the owners directly. Also announces it if the home has
+    /// stopped forwarding.
     pub(crate) fn end_hand_over(
         &mut self,
         queue: &QueueKey,

@@ -1,4 +1,6 @@
-//! What a group knows of spread queues.
+//! Read-only queries about spread queues.
+//!
+//! The [glossary](crate#glossary) explains *home*, *outbox*, *partition*, *queue group* and *spread queue*.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,13 +10,14 @@ use crate::ids::QueueKey;
 use crate::queues::attributes::FifoThroughputLimit;
 use crate::state::State;
 
-/// What a home tells the partitions of a queue, as shown to operators. The names are part of the API.
+/// The kind of change that the home of a spread queue sends to its partitions, as shown to operators. The names are part
+/// of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
     /// The queue was spread, which creates its partitions.
     Spreading,
-    /// Its attributes, permissions or tags.
+    /// The attributes, permissions or tags have changed.
     Settings,
     /// A move task has started.
     MoveTask,
@@ -34,7 +37,7 @@ impl QueueCopy {
 }
 
 impl State {
-    /// `None` unless this group knows that the queue is spread.
+    /// The facts about a spread queue. `None` unless this group knows that the queue is spread.
     pub fn spread_of(&self, queue: &QueueKey) -> Option<Spread> {
         self.spread.by_queue.get(queue).copied()
     }
@@ -45,12 +48,12 @@ impl State {
         all.map(|(queue, spread)| (queue, *spread))
     }
 
-    /// The number of these.
+    /// The number of spread queues that this group knows.
     pub fn spread_count(&self) -> usize {
         self.spread.by_queue.len()
     }
 
-    /// In the cluster's own group: which queues are spread by themselves. `None` if nobody has chosen.
+    /// In the cluster's own group: which queues are spread automatically. `None` if that has not been chosen.
     pub fn spreading(&self) -> Option<Spreading> {
         self.spread.spreading
     }
@@ -62,8 +65,8 @@ impl State {
             && self.partitions.find(queue).is_ok()
     }
 
-    /// Whether this is a standard queue or a high-throughput FIFO queue of clients. Other FIFO queues deduplicate across
-    /// all their messages.
+    /// Whether a queue can be spread: it is a standard queue or a high-throughput FIFO queue, and not an outbox. Other
+    /// FIFO queues deduplicate across all their messages.
     pub fn can_be_spread(&self, queue: &QueueKey) -> bool {
         let partition = self.partitions.find(queue);
         !queue.is_outbox()

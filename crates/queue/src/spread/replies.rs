@@ -1,11 +1,14 @@
 //! Reads and merges the replies of the partitions of a queue.
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition*, *router* and *spread queue*.
 
 use super::Spread;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::messages::redrive::move_task::{MoveTask, MoveTaskStatus};
 
 impl Spread {
-    /// What a reply tells of a queue that was not known to be spread, or to be spread in this way.
+    /// The facts about a spread queue that an [`IsSpread`](CommandError::IsSpread) error in this reply carries. A router
+    /// learns from them that the queue is spread, or that its own facts are outdated.
     pub fn told_by(reply: &Reply) -> Option<Spread> {
         let of_error = |error: &CommandError| match error {
             CommandError::IsSpread(spread) => Some(**spread),
@@ -47,12 +50,13 @@ impl Outcome {
 }
 
 impl MoveTask {
-    /// Whether it has not ended.
+    /// Whether the task has not ended.
     pub fn is_running(&self) -> bool {
         self.status == MoveTaskStatus::Running
     }
 
-    /// A task runs as long as any part does, and is completed only if all are.
+    /// Adds another partition's part of this task. The task runs as long as any part does, and is completed only if all
+    /// are.
     fn add_part(&mut self, part: &MoveTask) {
         self.moved += part.moved;
         self.to_move += part.to_move;

@@ -1,4 +1,6 @@
-//! What the home of a spread queue sends to the other groups.
+//! The changes that the home of a spread queue sends to the other groups.
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition*, *queue group*, *rules* and *spread queue*.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,22 +8,22 @@ use super::Spread;
 use crate::messages::redrive::move_task::MoveTask;
 use crate::queues::entry::CatalogEntry;
 
-/// All that a partition needs to know of its queue.
+/// The settings of a spread queue, from which a group creates or updates its partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Settings {
     /// The id of the queue, and the revision of these settings.
     pub spread: Spread,
     pub(super) entry: CatalogEntry,
-    /// Whether its policy is from before rules 8, and from before rules 10.
+    /// Whether the access policy was set before rules 8, and whether it was set before rules 10.
     pub(super) legacy_policy: [bool; 2],
 }
 
-/// What a home tells the other groups of a queue. New variants go at the end.
+/// A change of a spread queue, as its home sends it to the other groups. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum QueueCopy {
     Settings(Settings),
     Deleted,
-    /// Each partition runs a part of it.
+    /// A move task has started. Each partition runs a part of it.
     MoveTask(MoveTask),
 }
 

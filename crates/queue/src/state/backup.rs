@@ -1,4 +1,7 @@
-//! What a backup needs of the state: whether the groups are from one moment, and their state in a new cluster.
+//! Support for backups: checks that the states of all Raft groups are consistent with each other, and prepares a restored
+//! state for a new cluster.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *rules*.
 
 use super::State;
 use super::hash::stable_hash;
@@ -6,12 +9,13 @@ use super::sessions::Sessions;
 use crate::cluster::members::Members;
 use crate::ids::MessageKey;
 
-/// A month of 100,000 messages a second. A partition has room for 256 such gaps; then they get smaller.
+/// The number of sequence numbers that a restored FIFO queue or topic skips: a month of 100,000 messages a second. A
+/// partition has keys for 256 such gaps. A gap never takes more than half of the keys that are left.
 const SKIPPED_NUMBERS: u64 = 1 << 38;
 
 impl State {
-    /// A hash of everything that this group has learned from other groups, and of what they learn from the cluster's
-    /// own.
+    /// A hash of everything that this Raft group has learned from other groups through channels. It also covers the data
+    /// that queue groups learn from the cluster's own group: the rules version and the access keys.
     ///
     /// If each group has the same hash at two times, and all first times precede all second ones, the states at the
     /// second times are consistent: none of them has the effect of an event that another one lacks. So each message that
@@ -34,7 +38,8 @@ impl State {
         self.sessions = Sessions::default();
     }
 
-    /// Skips the sequence numbers that the FIFO queues and topics of the original may have issued since the backup.
+    /// Skips the sequence numbers that the FIFO queues and topics of the original cluster may have issued since the
+    /// backup.
     pub fn skip_sequence_numbers(&mut self) {
         let queues = self.partitions.iter().map(|(key, _)| key);
         for queue in queues
@@ -59,8 +64,8 @@ impl State {
         }
     }
 
-    /// Makes this the own group of a new cluster, whose queue groups are all on one node. It records its members when it
-    /// has a leader, like any new cluster.
+    /// Turns this state into group 0 of a new cluster with the given id, whose queue groups are all on `node`. The
+    /// cluster records its members when it has a leader, like any new cluster.
     pub fn begin_cluster(&mut self, id: u128, node: u64, paused_webhooks: &[String]) {
         // Under older rules, the other nodes could never join, and so never agree to newer ones.
         while !self.cluster.rules.supports_members() {

@@ -1,16 +1,20 @@
 //! The clock of the replicated state: the latest time stamp of a leader, plus the span by which an administrator has
 //! advanced the clock.
+//!
+//! The [glossary](crate#glossary) explains *queue group*, *queue time* and *stamp*.
 
 use serde::{Deserialize, Serialize};
 
 use crate::time::Millis;
 
-/// Ten years, the limit of one command.
+/// The most that one command advances the clock: ten years.
 const LONGEST_ADVANCE_MILLIS: u64 = 10 * 365 * 24 * 3_600_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct QueueClock {
+    /// The latest stamp of a batch.
     wall: Millis,
+    /// The total by which the clock was advanced.
     advanced_millis: u64,
 }
 
@@ -25,7 +29,8 @@ impl QueueClock {
         self.advanced_millis = self.advanced_millis.saturating_add(millis);
     }
 
-    /// Advances the clock until it has been advanced by this much in all.
+    /// Raises the total advance to `advanced_millis`, unless it is already larger. Queue groups follow the cluster's own
+    /// group in this way.
     pub(crate) fn follow(&mut self, advanced_millis: u64) {
         self.advanced_millis = self.advanced_millis.max(advanced_millis);
     }
@@ -34,22 +39,22 @@ impl QueueClock {
         self.advanced_millis
     }
 
-    /// The time on the leaders' clocks.
+    /// The latest stamp, without the advance.
     pub(crate) fn wall(&self) -> Millis {
         self.wall
     }
 
-    /// The time that applies to delays, timeouts and retention periods.
+    /// The queue time, which applies to delays, timeouts and retention periods.
     pub(crate) fn now(&self) -> Millis {
         self.at(self.wall)
     }
 
-    /// What [`now`](Self::now) would return if a batch with this stamp were applied.
+    /// The queue time if a batch with this stamp were applied.
     pub(crate) fn at(&self, stamp: Millis) -> Millis {
         Millis(self.wall.max(stamp).0.saturating_add(self.advanced_millis))
     }
 
-    /// The time stamp at which the queues' clock reaches `moment`.
+    /// The stamp at which the queue time reaches `moment`.
     pub(crate) fn stamp_of(&self, moment: Millis) -> Millis {
         Millis(moment.0.saturating_sub(self.advanced_millis))
     }

@@ -1,5 +1,9 @@
 //! A hash that is the same on every machine and in every version of the compiler, for comparing replicas. Neither
 //! cryptographic nor meant for hash tables.
+//!
+//! The hash is multiplicative, like FxHash: for each 64-bit word, it rotates the state, XORs the word into it, and
+//! multiplies by an odd constant. The [directory](crate::directory) assigns queues to Raft groups with it, so it must
+//! never change.
 
 use std::hash::{Hash, Hasher};
 
@@ -8,8 +12,9 @@ use std::hash::{Hash, Hasher};
 #[derive(Debug)]
 pub struct StableHasher(u64);
 
+/// The initial state, which is the offset basis of 64-bit FNV.
 const START: u64 = 0xcbf2_9ce4_8422_2325;
-/// Odd, with evenly distributed bits.
+/// 2^64 divided by the golden ratio. It is odd, so multiplying by it is a bijection.
 const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Default for StableHasher {

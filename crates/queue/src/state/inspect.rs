@@ -1,4 +1,6 @@
 //! Read-only views of queues and messages, for the console and for metrics.
+//!
+//! The [glossary](crate#glossary) explains *partition*, *queue group*, *queue time* and *stamp*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,23 +19,23 @@ use crate::topics::subscription::Notification;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct InspectedMessage {
-    /// Its position in the order of arrival, which no other message of the queue has.
+    /// The position of the message in the order of arrival, which is unique in its queue.
     pub key: MessageKey,
-    /// As returned to the sender.
+    /// The message id that was returned to the sender.
     pub id: MessageId,
-    /// Where its content is stored in the log.
+    /// Where the content is stored in the log.
     pub content: ContentLocation,
     pub sent_at: Millis,
     pub receive_count: u32,
-    /// Whether it can be received.
+    /// Whether the message is visible, delayed or in flight.
     pub state: MessageState,
-    /// As set by the sender.
+    /// The `MessageGroupId` that the sender has set.
     pub message_group: Option<String>,
-    /// FIFO queues only.
+    /// The sequence number, if the queue is FIFO.
     pub sequence_number: Option<SequenceNumber>,
     /// For a dead letter: the queue from which it was moved.
     pub dead_letter_source: Option<QueueKey>,
-    /// Present if it is received in the envelope of a topic.
+    /// The data of the SNS envelope, if the message is received in one.
     pub notification: Option<Arc<Notification>>,
     /// In a FIFO queue: until when earlier messages of its group are in flight.
     pub group_locked_until: Option<Millis>,
@@ -43,7 +45,7 @@ pub struct InspectedMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MessageState {
-    /// It can be received, or waits for earlier messages of its group.
+    /// The message can be received, or waits for earlier messages of its group.
     Visible,
     /// Not yet visible, because of a delay.
     DelayedUntil(Millis),
@@ -69,9 +71,9 @@ impl MessageState {
 /// The dead-letter queue of a queue, and the queues that use it as theirs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterLinks {
-    /// Where its dead letters go.
+    /// The dead-letter queue of the queue.
     pub target: Option<QueueKey>,
-    /// Queues whose dead letters it gets, as many as were asked for.
+    /// The queues that use it as their dead-letter queue, up to the requested limit.
     pub sources: Vec<QueueKey>,
 }
 
@@ -84,7 +86,7 @@ pub struct QueueStatistics {
     pub in_flight: u64,
     /// Messages whose delay has not ended.
     pub delayed: u64,
-    /// Message groups with so many messages in flight that others go first.
+    /// The number of message groups that have such a large share of the messages in flight that other groups go first.
     pub noisy_groups: u64,
     /// When the oldest message was sent.
     pub oldest_sent_at: Option<Millis>,
@@ -111,7 +113,7 @@ impl QueueStatistics {
         ]
     }
 
-    /// All messages.
+    /// The number of messages in all three states.
     pub fn messages(&self) -> u64 {
         self.visible + self.in_flight + self.delayed
     }
@@ -133,7 +135,7 @@ impl QueueStatistics {
 }
 
 impl State {
-    /// The counts of up to `limit` queues after this one in the order of their keys, as of the last command on each.
+    /// The counts of up to `limit` queues whose keys follow `after`, in order, as of the last command on each.
     pub fn queue_statistics(
         &self,
         after: Option<&QueueKey>,
@@ -149,7 +151,7 @@ impl State {
         self.partitions.find(queue).ok().map(QueueStatistics::of)
     }
 
-    /// The time on the queues' clock when the clock of the leader shows `stamp`.
+    /// The queue time when the clock of the leader shows `stamp`.
     pub fn queue_time(&self, stamp: Millis) -> Millis {
         self.clock.at(stamp)
     }
@@ -170,7 +172,7 @@ impl State {
         Some(self.catalog.find(queue).ok()?.created_at)
     }
 
-    /// The messages of a queue after this one, or from the first one on, in the order of arrival. `None` if the queue
+    /// Up to `limit` messages of a queue in the order of arrival, beginning after the key `after`. `None` if the queue
     /// does not exist.
     pub fn peek(
         &self,
@@ -208,7 +210,8 @@ impl State {
         )
     }
 
-    /// The queues of this name in all accounts and regions. The cost grows with the number of these, not of queues.
+    /// The queues of this name in all accounts and regions. The cost grows with the number of accounts and regions, and
+    /// not with the number of queues.
     pub fn queues_named(&self, name: &str) -> Vec<QueueKey> {
         let next = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
         let (mut found, mut first) = (Vec::new(), next(None));

@@ -1,18 +1,22 @@
-//! An estimate of the memory of the state, from counters. It takes time for each queue and topic, not for each message.
+//! An estimate of the memory of the state. It adds up counters, so its cost grows with the number of queues and topics,
+//! and not with the number of messages.
 //!
-//! Replicas can differ a little, because loading a snapshot leaves less spare capacity, and other messages open. So no
-//! command may depend on it.
+//! Replicas can differ a little, because loading a snapshot changes the spare capacity and which messages are packed. So
+//! no command may depend on the estimate.
+//!
+//! The [glossary](crate#glossary) explains *outbox*, *rules* and *stamp*.
 
 use super::State;
 use crate::ids::{QueueKey, TopicKey};
 use crate::time::Millis;
 
-/// Expired ids wait this long for a command of a client, which drops them without a log entry of their own.
+/// How long expired deduplication ids and receive attempts may stay before the leader proposes a command to drop them.
+/// Any command of a client in that time drops them without an extra log entry.
 const EXPIRED_ID_GRACE_MILLIS: u64 = 30_000;
 
 impl State {
-    /// The approximate memory of the whole state. While the rules allow nodes that do not pack messages, it is the
-    /// memory on such a node, so that none is overfilled during an upgrade or on the way back.
+    /// The approximate memory of the whole state, in bytes. Before rules 16, some nodes may not compress waiting
+    /// messages. The estimate is then for such a node, so that none runs out of memory during an upgrade or a downgrade.
     pub fn memory_bytes(&self) -> u64 {
         let queues: usize = self.catalog.iter().map(|(_, it)| it.memory_bytes()).sum();
         let others = self.topics.memory_bytes()
@@ -23,7 +27,7 @@ impl State {
         messages.sum::<u64>() + (queues + others) as u64
     }
 
-    /// The memory that the state needs besides if all messages in queues with a redrive policy become dead letters.
+    /// The extra memory that the state needs if all messages in queues with a redrive policy become dead letters.
     pub fn reserved_bytes(&self) -> u64 {
         let partitions = self.partitions.iter();
         let each = partitions.map(|(_, it)| it.reserved_bytes(self.cluster.rules));
@@ -37,7 +41,8 @@ impl State {
         partitions.map(move |(key, it)| (key, it.memory_bytes(rules) + it.reserved_bytes(rules)))
     }
 
-    /// Idle FIFO queues that keep expired ids of messages or receive attempts. GetQueueAttributes drops them.
+    /// The FIFO queues with deduplication ids or receive attempts that expired at least 30 seconds before `stamp`. A
+    /// GetQueueAttributes command drops those ids.
     pub fn queues_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &QueueKey> {
         let time = self.start_of_grace(stamp);
         self.partitions.iter().filter_map(move |(key, it)| {
@@ -46,7 +51,8 @@ impl State {
         })
     }
 
-    /// Idle FIFO topics that keep expired deduplication ids. A publish without messages drops them.
+    /// The FIFO topics with deduplication ids that expired at least 30 seconds before `stamp`. A publish without messages
+    /// drops those ids.
     pub fn topics_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &TopicKey> {
         self.topics.with_expired_ids(self.start_of_grace(stamp))
     }

@@ -1,4 +1,6 @@
 //! Read-only queries about queues and messages. Topics, access keys and members have query methods of their own.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use super::State;
 use crate::channels::Item;
@@ -15,7 +17,7 @@ use crate::topics::subscription::FilterScope;
 pub enum Readiness {
     /// A message is visible.
     Now,
-    /// A message becomes visible at this time, unless it is deleted or changed.
+    /// A message becomes visible when the leader's clock reaches this stamp, unless it is deleted or changed.
     At(Millis),
     /// No message is visible, delayed or in flight.
     Empty,
@@ -54,8 +56,8 @@ impl State {
         partition.map_or(0, |partition| partition.messages.counts().visible)
     }
 
-    /// The first `max` visible messages of an HTTP endpoint's queue that were sent by this time. This does not receive them,
-    /// so their receipt handles only name them.
+    /// The first `max` visible messages of an outbox that were sent at or before `time`. The messages are not received,
+    /// so their receipt handles only serve to identify them.
     pub fn visible_sent_by(
         &self,
         outbox: &QueueKey,
@@ -121,12 +123,13 @@ impl State {
         behind.map(|(key, _)| key)
     }
 
-    /// By how many milliseconds the clock was advanced in all.
+    /// The total by which the clock was advanced, in milliseconds.
     pub fn advanced_millis(&self) -> u64 {
         self.clock.advanced_millis()
     }
 
-    /// Whether no queue was ever created, and no other group can have one. Such a cluster need not support a downgrade.
+    /// Whether no queue was ever created, and there are no queue groups that could have one. Such a cluster need not
+    /// support a downgrade.
     pub fn is_new(&self) -> bool {
         self.catalog.is_new() && !self.channels.are_used()
     }
@@ -149,7 +152,8 @@ impl State {
         self.sessions.has_reply(id)
     }
 
-    /// Whether that reply is an error, or that of a receive without messages.
+    /// Whether a reply is kept for this request that has no messages, such as an error. A
+    /// [fence](crate::command::Outcome::is_fence) does not count.
     pub fn has_found_nothing(&self, id: RequestId) -> bool {
         self.sessions.reply(id).is_some_and(|reply| {
             !reply
@@ -184,8 +188,8 @@ impl State {
         self.master_key(attributes.encryption.master_key()?)
     }
 
-    /// The same for a topic. If a subscription filters by message body, messages are not encrypted, since filters
-    /// must read them.
+    /// Like [`master_key_of_queue`](Self::master_key_of_queue), for a topic. If a subscription filters by message body,
+    /// messages are not encrypted, since filters must read them.
     pub fn master_key_of_topic(&self, topic: &TopicKey) -> Option<String> {
         let master_key = self.topics.find(topic).ok()?.master_key();
         let mut subscriptions = self.topics.subscriptions_to(topic);
@@ -209,17 +213,18 @@ impl State {
         Some(&self.catalog.find(queue).ok()?.tags)
     }
 
-    /// Whether a policy was set when requests had fewer condition keys.
+    /// Whether an access policy was set before rules 8, when requests had fewer condition keys.
     pub fn is_legacy_policy(&self, policy: PolicyOf<'_>) -> bool {
         !self.cluster.rules.supports_all_condition_keys() || self.legacy_policies.has(policy)
     }
 
-    /// Whether a policy was set when the ARNs of all requests had the partition `aws`.
+    /// Whether an access policy was set before rules 10, when the ARNs of all requests began with `arn:aws:`.
     pub fn is_policy_without_partitions(&self, policy: PolicyOf<'_>) -> bool {
         !self.cluster.rules.supports_partitions() || self.policies_without_partitions.has(policy)
     }
 
-    /// The partition that a new statement of this policy needs to match requests in a region.
+    /// The AWS partition, such as `aws-cn`, that the ARNs in a new statement of this policy need to match requests in a
+    /// region.
     pub(crate) fn partition_in_policy(&self, policy: PolicyOf<'_>, region: &str) -> &'static str {
         if self.is_policy_without_partitions(policy) {
             AWS_PARTITION

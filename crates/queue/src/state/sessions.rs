@@ -1,7 +1,12 @@
 //! Idempotent retries: a retried request gets the reply of the first attempt and is not executed again.
 //!
-//! As in section 6.3 of the Raft dissertation, each router is a client session that numbers its requests and says
-//! which ones it has finished with. Only replies to open requests are kept.
+//! As in section 6.3 of the Raft dissertation, each router is a client session that numbers its requests. Each request
+//! also carries `finished_below`: the router no longer waits for any lower number. The state keeps the replies from that
+//! number on, and rejects requests below it, so no request changes the state twice. A session expires after ten minutes
+//! without a request, or earlier if there are too many. That time is measured by the stamps in the log, so all replicas
+//! drop it at the same entry.
+//!
+//! The [glossary](crate#glossary) explains *queue time*, *router*, *rules* and *stamp*.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -18,20 +23,22 @@ use crate::topics::subscription::Notification;
 
 /// Sessions without requests are dropped after this time, which is far longer than any retry takes.
 const IDLE_LIMIT_MILLIS: u64 = 600_000;
-/// A node starts a session at each restart: far more than restarts within the idle limit.
+/// The maximum number of sessions before rules 11. A node starts a session at each restart, and this is far more than the
+/// restarts within the idle limit.
 const SESSION_LIMIT: usize = 10_000;
-/// The limit where each long poll has a session: far more than the receivers that get messages from one group.
+/// The maximum number of sessions since rules 11, when each long poll has one. It is far more than the number of
+/// receivers that get messages from one Raft group.
 const SESSION_LIMIT_WITH_LONG_POLLS: usize = 250_000;
-/// A session keeps the memory for this many replies.
+/// The capacity, in replies, to which the list of a session shrinks after it has grown large.
 const KEPT_CAPACITY: usize = 4_096;
 
-/// All sessions. Times are those of the leaders' clocks: advancing the queues' clock must not expire sessions, or
-/// retries would be executed twice.
+/// All sessions. Their times are stamps and not the queue time: advancing the clock must not expire sessions, or retries
+/// would be executed twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
     by_last_use: BTreeSet<(Millis, SessionId)>,
-    /// The replies of all sessions.
+    /// The memory of the replies of all sessions.
     memory: MemoryCounter,
 }
 
@@ -39,12 +46,13 @@ pub(crate) struct Sessions {
 struct Session {
     last_used: Millis,
     finished_below: u64,
-    /// Ordered by sequence number. Requests arrive and finish nearly in this order.
+    /// The sequence number and reply of each unfinished request, in order. Requests arrive and finish nearly in this
+    /// order.
     replies: VecDeque<(u64, Reply<ContentLocation>)>,
 }
 
 impl Session {
-    /// The position of a reply, or where it belongs.
+    /// The index in `replies` of the reply to this request or, as `Err`, the index at which it would be inserted.
     fn find(&self, sequence: u64) -> Result<usize, usize> {
         match self.replies.back() {
             Some((last, _)) if sequence <= *last => {
@@ -70,7 +78,7 @@ impl Session {
         }
     }
 
-    /// Drops the replies to the requests before this one. Returns their memory.
+    /// Drops the replies to the requests below `sequence`. Returns the bytes of memory that this frees.
     fn finish_below(&mut self, sequence: u64) -> usize {
         if sequence <= self.finished_below {
             return 0;
@@ -83,7 +91,7 @@ impl Session {
             freed += memory_bytes(reply);
             self.replies.pop_front();
         }
-        // One request that hung has kept the replies to all later ones.
+        // A single slow request makes the session keep the replies to all later ones. That capacity is freed afterwards.
         if self.replies.capacity() > KEPT_CAPACITY.max(4 * self.replies.len()) {
             self.replies.shrink_to(KEPT_CAPACITY);
         }
@@ -141,7 +149,8 @@ fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
 }
 
 impl Sessions {
-    /// The reply to a request that must not be executed, because it was executed before or its router gave up on it.
+    /// Updates the request's session, and returns a reply if the request must not be executed: the stored reply if it was
+    /// executed before, or an error if its router has given up on it.
     pub(crate) fn settled(
         &mut self,
         wall: Millis,
@@ -178,6 +187,7 @@ impl Sessions {
         }
     }
 
+    /// Returns a session, which is created if need be, and records that it was used at the stamp `wall`.
     fn touch(&mut self, wall: Millis, id: SessionId) -> &mut Session {
         let session = self.by_id.entry(id).or_insert_with(|| {
             self.by_last_use.insert((wall, id));
@@ -229,7 +239,7 @@ impl Sessions {
         sessions.map(|session| session.replies.len()).sum()
     }
 
-    /// Each session is followed by its replies.
+    /// The parts for a snapshot. Each session is followed by its replies.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = SessionsPart> + Send {
         self.by_id.into_iter().flat_map(|(id, session)| {
             let head = SessionsPart::Session {

@@ -1,5 +1,10 @@
-//! The spans that the clock has skipped to catch up with the wall clocks. They do not count towards retention periods: a
-//! message that was sent just before such a correction is not old, whatever its time stamp says.
+//! The spans of time that the queue time has skipped to catch up with the wall clocks, after a restart of all nodes.
+//!
+//! These spans do not count towards retention periods: a message that was sent just before such a correction is not old,
+//! whatever its stamp says. For example, if a message is sent at second 100 with a retention period of 60 seconds, and
+//! the clock jumps from 110 to 500, the message expires at second 550.
+//!
+//! The [glossary](crate#glossary) explains *queue time* and *stamp*.
 
 use std::ops::Range;
 
@@ -7,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::{Millis, Seconds};
 
-/// Beyond this, the two oldest spans become one, which can only keep messages longer.
+/// The maximum number of spans. Beyond it, the two oldest are merged, which can only keep messages longer.
 const MAX_SPANS: usize = 64;
 
-/// In order, and without overlaps.
+/// The skipped spans, in order and without overlaps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct SkippedTime(Vec<Range<Millis>>);
 
@@ -18,7 +23,7 @@ impl SkippedTime {
     /// An upper estimate of the encoded size.
     pub(crate) const MAX_BYTES: usize = 20 * MAX_SPANS;
 
-    /// The clock has reached `now` by skipping so many milliseconds.
+    /// Records that the clock has reached `now` by skipping `millis` milliseconds.
     pub(crate) fn add(&mut self, now: Millis, millis: u64) {
         let earliest = self.0.last().map_or(Millis(0), |last| last.end);
         self.0
@@ -28,7 +33,8 @@ impl SkippedTime {
         }
     }
 
-    /// The end of a period that counts no skipped time. It can begin within a span, by the clock of another group.
+    /// When a period that begins at `start` ends, if skipped time does not count. `start` can lie within a skipped span
+    /// if it comes from the clock of another Raft group.
     pub(crate) fn end_of(&self, start: Millis, period: Seconds) -> Millis {
         let mut end = start + period;
         for span in &self.0[self.0.partition_point(|span| span.end <= start)..] {

@@ -1,5 +1,7 @@
 //! Snapshots of the state as a sequence of chunks. Each chunk is encoded, sent and written on its own, so that a
 //! state of any size needs only bounded memory.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::sync::Arc;
 
@@ -34,7 +36,7 @@ const FULL_BYTES: usize = 240 * 1024;
 /// A chunk of a snapshot. [`SnapshotAssembly`] restores the state from all chunks in order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SnapshotChunk {
-    /// Counts from 0.
+    /// The number of the chunk in its snapshot, from 0.
     number: u64,
     position: ChunkPosition,
     parts: Vec<Part>,
@@ -46,31 +48,30 @@ enum ChunkPosition {
     Last,
 }
 
-/// A part of a snapshot, in this order: the foundation, the cluster (unless it has the first rules and no registered
-/// nodes), sessions, then each queue with its messages. New variants go at the end.
+/// A part of a snapshot. The metadata comes first, then the cluster (unless it has the first rules and no registered
+/// nodes), then the other parts in the order of `State::into_parts`, and last each queue with its messages. New variants
+/// go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Part {
     SnapshotMetadata(Box<SnapshotMetadata>),
     Sessions(SessionsPart),
     Queue(QueueKey, Arc<CatalogEntry>),
+    /// A remembered deduplication id of the preceding queue.
     Accepted(Accepted),
     Messages(MessagesPart),
     Cluster(Box<Cluster>),
-    /// After the sessions.
     Topics(TopicsPart),
-    /// After the topics.
     AccessKeys(AccessKeysPart),
-    /// After the access keys.
     Members(MembersPart),
-    /// After the members. Since rules 8.
+    /// The access policies from before rules 8.
     LegacyPolicies(LegacyPoliciesPart),
-    /// After the legacy policies. Only in clusters with queue groups.
+    /// The directory and the channels. Only in clusters with queue groups.
     Channels(ChannelsPart),
-    /// After the channels. Since rules 10.
+    /// The access policies from before rules 10.
     PoliciesWithoutPartitions(LegacyPoliciesPart),
-    /// After these policies. Since rules 12.
+    /// The spread queues. Since rules 12.
     Spread(SpreadPart),
-    /// After the spread queues. Since rules 15.
+    /// The spans that the clock has skipped. Since rules 15.
     SkippedTime(SkippedTime),
 }
 
@@ -111,10 +112,11 @@ impl SnapshotChunk {
 }
 
 impl Part {
-    /// About what it takes when it is encoded, rather too much than too little.
+    /// An upper estimate of the encoded size.
     fn size_bytes(&self) -> usize {
         match self {
-            // In a chunk of its own, so that a node that does not support the rules can stop reading there.
+            // These parts get a chunk of their own, so that a node that does not support the rules can stop reading
+            // there.
             Part::SnapshotMetadata(_) | Part::Cluster(_) => FULL_BYTES,
             Part::Sessions(part) => part.size_bytes(),
             Part::Queue(_, entry) => entry.size_bytes(),
@@ -191,7 +193,7 @@ impl State {
             move_tasks,
             catalog,
         };
-        // Both have the same queues in the same order.
+        // The catalog and the partitions have the same queues in the same order.
         let queues = entries.zip(partitions.into_parts());
         let queues = queues.flat_map(|((key, entry), partition)| {
             std::iter::once(Part::Queue(key, entry))
@@ -235,7 +237,7 @@ pub struct SnapshotAssembly {
     channels: Channels,
     spread: SpreadQueues,
     skipped: SkippedTime,
-    /// A snapshot repeats the heading of a notification for each copy.
+    /// Lets the copies of a published message share their heading again, which a snapshot repeats for each copy.
     headings: Interner<Heading>,
     /// The queue whose messages are being restored.
     partition: Option<(QueueKey, Partition)>,

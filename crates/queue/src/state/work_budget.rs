@@ -1,10 +1,16 @@
-//! Work that becomes due as time passes: delays and timeouts end, messages and deduplication ids expire. Nothing runs
-//! in the background: the next command on the queue does this work first.
+//! The work budget: a limit on the maintenance that one batch performs.
+//!
+//! Work becomes due as time passes: delays and timeouts end, messages and deduplication ids expire. Nothing runs in the
+//! background: the next command on the queue does this work first, at one step for each message or id. When the budget is
+//! used up, the rest waits for later batches. The budget counts steps and not time, so all replicas stop at the same
+//! point.
+//!
+//! The [glossary](crate#glossary) explains *batch* and *work budget*.
 
 use zonemq_bug_injection::{Limit, limit};
 
-/// Steps of maintenance in one batch, which take some ten milliseconds. The task that applies batches also answers
-/// heartbeats: if a queue dropped millions of expired messages at once, the node would seem to have failed.
+/// The maximum number of steps in one batch, which take about ten milliseconds. The task that applies batches also
+/// answers heartbeats: if a queue dropped millions of expired messages at once, the node would seem to have failed.
 const STEPS_PER_BATCH: usize = 20_000;
 
 /// The steps that are left for one batch, across all its queues. The next batch continues.

@@ -1,5 +1,7 @@
 //! Commands about topics, and their results. Like [`Command`](crate::command::Command), these are stored in logs and
 //! snapshots: new variants go at the end.
+//!
+//! The [glossary](crate#glossary) explains *outbox* and *rules*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +40,7 @@ pub enum TopicCommand {
         region: String,
         /// Only names after this one.
         after: Option<String>,
-        /// At most this many, at least 1.
+        /// The maximum number of names to return, at least 1.
         limit: u16,
     },
     /// Returns attributes and subscription counts of a topic.
@@ -59,7 +61,7 @@ pub enum TopicCommand {
         of: SubscriptionsOf,
         /// Only subscriptions after this one.
         after: Option<(TopicKey, SubscriptionId)>,
-        /// At most this many, at least 1.
+        /// The maximum number of subscriptions to return, at least 1.
         limit: u16,
     },
     /// Returns a subscription.
@@ -139,9 +141,9 @@ pub enum TopicCommand {
 pub enum SubscriptionsOf {
     /// All subscriptions of an account in a region.
     Account {
-        /// Twelve digits.
+        /// The AWS account: twelve digits.
         account: String,
-        /// For example `us-east-1`.
+        /// The AWS region, for example `us-east-1`.
         region: String,
     },
     /// The subscriptions to a topic.
@@ -261,7 +263,7 @@ impl TopicCommand {
     }
 }
 
-/// The result of a [`TopicCommand`] that returns data.
+/// The result of a [`TopicCommand`] that returns data. The comment on each variant names the command that returns it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum TopicOutcome {
@@ -296,7 +298,7 @@ pub struct Subscriber {
     pub topic: TopicKey,
     /// The last part of the subscription ARN.
     pub id: SubscriptionId,
-    /// The queue and its options.
+    /// The subscribed queue, or the outbox of an HTTP endpoint, with the delivery format and filter.
     pub subscription: Arc<Subscription>,
     /// Where messages go that cannot be delivered.
     pub dead_letter_queue: Option<QueueKey>,
@@ -305,7 +307,7 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
-    /// Whether it receives messages: HTTP endpoints must confirm first.
+    /// Whether the subscription receives messages. HTTP endpoints must confirm first.
     pub fn is_confirmed(&self) -> bool {
         let server = self.http_endpoint.as_ref();
         server.is_none_or(|server| server.confirmation.is_given())
@@ -317,7 +319,7 @@ impl Subscriber {
         server.is_some_and(|server| server.email_protocol().is_some())
     }
 
-    /// Whether only a signed request can end it: a queue is subscribed, or it was confirmed with
+    /// Whether only a signed request can end the subscription: a queue is subscribed, or it was confirmed with
     /// `AuthenticateOnUnsubscribe`.
     pub fn was_authenticated(&self) -> bool {
         let server = self.http_endpoint.as_ref();
@@ -346,7 +348,7 @@ pub struct TopicDetails {
     /// Attributes that were set, without defaults.
     pub attributes: TopicAttributes,
     pub tags: Tags,
-    /// In the order of their ids.
+    /// The subscriptions, in the order of their ids.
     pub subscribers: Vec<Subscriber>,
 }
 
@@ -355,12 +357,12 @@ pub struct TopicDetails {
 pub struct Publication {
     /// Body and attributes.
     pub message: NewMessage,
-    /// Its role in the publish.
+    /// Whether this is a message or an alternative text.
     pub part: Part,
 }
 
-/// The role of a text in a publish. New variants go at the end. The first two are encoded like the optional subject
-/// that preceded this type.
+/// The role of a text in a publish. New variants go at the end. The first two are encoded like an `Option` of a subject,
+/// which is what earlier log entries contain.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Part {
     /// A message without a subject.
@@ -406,7 +408,7 @@ pub enum TopicError {
     /// SetSubscription: the filter policy is not valid for its scope.
     #[error("the filter policy is not valid: {why}")]
     FilterPolicyIsInvalid {
-        /// The message of SNS.
+        /// The error message that SNS would give.
         why: String,
     },
     /// Create: the limit for topics is reached.
@@ -415,7 +417,7 @@ pub enum TopicError {
     /// Subscribe: the limit for subscriptions is reached.
     #[error("the limit for subscriptions of a topic is reached")]
     TooManySubscriptions,
-    /// Tag: more than 50.
+    /// Create, Tag: the topic would have more than 50 tags.
     #[error("a topic can have at most 50 tags")]
     TooManyTags,
     /// Publish: the FIFO topic has no content-based deduplication, and the message has no deduplication id.

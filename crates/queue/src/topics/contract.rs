@@ -12,7 +12,7 @@ use crate::cluster::rules::RulesVersion;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Contract {
-    /// Starts at 1. Assigned by zonemq.
+    /// The version of the schema, from 1. zonemq assigns it.
     #[serde(default)]
     pub version: u32,
     /// What happens to messages that violate the schema.
@@ -25,9 +25,9 @@ pub struct Contract {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Mode {
-    /// They are delivered, counted and reported.
+    /// Such messages are delivered, counted and reported.
     Observe,
-    /// They are rejected.
+    /// Such messages are rejected.
     Enforce,
 }
 
@@ -50,7 +50,7 @@ impl Contract {
 
     /// Encodes the contract as JSON.
     pub fn to_text(&self) -> String {
-        // Cannot fail, since all keys are strings.
+        // Encoding cannot fail, since all keys are strings.
         serde_json::to_string(self).unwrap_or_default()
     }
 
@@ -60,7 +60,8 @@ impl Contract {
         Contract { version: 1, ..self }
     }
 
-    /// This contract as the successor of `before`, or the path of an incompatible change.
+    /// Gives this contract its version as the successor of `before`. Fails with the path and reason of an incompatible
+    /// change.
     pub(crate) fn after(
         self,
         before: Option<&Contract>,
@@ -97,6 +98,7 @@ fn negates_a_reference(schema: &Value, is_negated: bool) -> bool {
 /// How a schema may differ from its predecessor.
 #[derive(Clone, Copy)]
 struct AllowedChanges {
+    /// Whether definitions may be added, and may get new optional properties.
     definitions_grow: bool,
 }
 
@@ -148,7 +150,7 @@ impl AllowedChanges {
         Ok(())
     }
 
-    /// The same for a map of schemas, none of which may be removed.
+    /// Like [`check`](Self::check), for each schema of a map. Schemas may be added to the map, but not removed.
     fn check_each(
         self,
         before: &Map<String, Value>,

@@ -1,5 +1,7 @@
 //! Endpoints of subscriptions: queues and HTTP servers. Messages for an HTTP server wait in an internal queue, so
 //! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm.
+//!
+//! The [glossary](crate#glossary) explains *rules*.
 
 use std::fmt;
 
@@ -43,7 +45,7 @@ impl EmailProtocol {
 pub struct NewSubscriber {
     /// Where messages are delivered.
     pub endpoint: Endpoint,
-    /// Filter and format.
+    /// The filter policy and the delivery format.
     pub wanted: SubscriptionOptions,
     /// Where messages go that cannot be delivered.
     pub dead_letter_queue: Option<QueueKey>,
@@ -93,7 +95,7 @@ impl Scheme {
 pub struct HttpEndpoint {
     /// The URL or the e-mail address, as given in the subscription.
     pub url: String,
-    /// Only sent to the endpoint, so it proves control of the endpoint.
+    /// The token that confirms the subscription. It is sent only to the endpoint, so it proves control of the endpoint.
     pub token: Token,
     /// Whether the subscription is confirmed.
     pub confirmation: Confirmation,
@@ -131,14 +133,14 @@ impl HttpEndpoint {
 /// Whether an HTTP endpoint has confirmed its subscription.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Confirmation {
-    /// Not yet.
+    /// The endpoint has not confirmed yet.
     Awaited {
         /// When the endpoint was subscribed.
         since: Millis,
-        /// How often it was subscribed. Each time it is sent another request to confirm.
+        /// How often the endpoint was subscribed. Each time, it is sent another request to confirm.
         subscribed: u32,
     },
-    /// Confirmed.
+    /// The endpoint has confirmed.
     Given,
     /// Confirmed by a signed request with `AuthenticateOnUnsubscribe`: only signed requests can end the subscription.
     /// Since rules 8.
@@ -146,7 +148,7 @@ pub enum Confirmation {
         /// The account that signed the request.
         account: String,
     },
-    /// Never: the endpoint is an e-mail address, which is sent no request to confirm. Since rules 16.
+    /// The endpoint is an e-mail address, which is sent no request and so never confirms. Since rules 16.
     AwaitedByEmail {
         /// When the address was subscribed.
         since: Millis,

@@ -1,4 +1,11 @@
-//! Adds the copies of a published message to queues, in this group or through channels.
+//! Fan-out: adds a *copy* of a published message to the queue of each subscription, in this Raft group or through a
+//! channel.
+//!
+//! All copies in a group refer to the same content in the log. A copy that its queue rejects goes to the dead-letter
+//! queue of the subscription, and is dropped if there is none or if that rejects it too. The copies for one other group
+//! are collected into one item of its channel.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *home*, *partition* and *queue group*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,28 +25,31 @@ use crate::time::{Millis, Seconds};
 use crate::topics::published::{Published, Recipient};
 use crate::topics::report::{CopyResult, DeliveryReport, Publish, Rejection};
 
-/// What a queue has done with a message.
+/// How a queue has responded to a message that was offered to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offered {
-    /// It has added the message, or knows it as a duplicate.
+    /// The queue has added the message, or knows it as a duplicate.
     Taken,
-    /// It does not exist, or does not accept the message.
+    /// The queue does not exist, or does not accept the message.
     Rejected,
-    /// The message belongs to the partition in that group.
+    /// The message must go to the queue's partition in this other Raft group.
     PassedOn(GroupId),
 }
 
-/// The copies that one command makes.
+/// The state of the fan-out of one command, while it makes the copies of its messages.
 pub(crate) struct FanOut {
+    /// The ordinal for the ids of the next copy.
     copies: usize,
-    /// Copies of the current message for other groups. With alternative texts, it has several contents.
+    /// The current message's copies for other groups, by group and content. A message with alternative texts has several
+    /// contents.
     remote: BTreeMap<(GroupId, ContentLocation), (Published, Vec<Recipient>)>,
-    /// Of the copies of the current message.
+    /// The results of the current message's copies so far.
     results: Vec<(SubscriptionId, CopyResult)>,
 }
 
 impl FanOut {
-    /// Lower ordinals are used for the messages of the command themselves if the log does not hold their ids.
+    /// Begins the fan-out of a command with this many messages. The ordinals of the copies begin after those of the
+    /// messages, whose ids may be derived from their ordinals as well.
     pub(crate) fn after(messages: usize) -> FanOut {
         FanOut {
             copies: messages,
@@ -101,8 +111,8 @@ impl State {
         }
     }
 
-    /// Adds a copy to a queue, or notes it for the group of that queue. If the queue is deleted or rejects it, it is
-    /// redirected. Returns `false` if no queue gets it.
+    /// Adds a copy to its queue, or notes it for the channel to that queue's group. If the queue is deleted or rejects
+    /// the copy, it goes to the subscription's dead-letter queue. Returns `false` if no queue gets it.
     pub(crate) fn offer_copy(
         &mut self,
         published: &Published,
@@ -111,7 +121,8 @@ impl State {
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> bool {
-        // A home first looks for duplicates.
+        // If this group is the queue's home, `add_copy` decides, because a home looks for duplicates before it passes a
+        // message on.
         let next = (!self.is_home_of(&to.queue))
             .then(|| self.next_group_of(&to.queue, published.message_group.as_deref()));
         let offered = match next.flatten() {
@@ -174,7 +185,7 @@ impl State {
         offered.unwrap_or(Offered::Rejected)
     }
 
-    /// `None` if the queue does not exist or rejects the message.
+    /// Like [`add_copy`](Self::add_copy), but returns `None` if the queue does not exist or rejects the message.
     fn try_copy(
         &mut self,
         published: &Published,
@@ -246,7 +257,8 @@ impl Partition {
             rules.deduplicate_by_publish_time() && !is_injected(Bug::DeduplicatedByArrival);
         let at = if by_publish_time { published.at } else { now };
         if self.deduplication.is_used_again(at, &key) {
-            // The interval of this copy is over, and that of the later message must stay.
+            // This copy is so late that a message published five minutes after it has already used the same id. The copy
+            // is no duplicate, and must not replace that message in the deduplication memory.
             messages.notify(now, delay, copy, group, notification, rules);
         } else if self.deduplication.find(at, &key).is_none() {
             let number = messages.notify(now, delay, copy, group, notification, rules);

@@ -1,4 +1,6 @@
 //! Sequence numbers and deduplication of FIFO topics.
+//!
+//! The [glossary](crate#glossary) explains *batch* and *work budget*.
 
 use crate::ids::MessageId;
 use crate::message::{SentMessage, SequenceNumber};
@@ -16,12 +18,12 @@ pub(crate) struct TopicOrder {
 /// The result of publishing a message to a FIFO topic.
 pub(crate) enum Admission {
     New(SentMessage),
-    /// The message is a duplicate; with the original reply.
+    /// The message is a duplicate. This is the reply to its original.
     Duplicate(SentMessage),
 }
 
 impl TopicOrder {
-    /// Continues with this sequence number.
+    /// An order without deduplication ids, whose next sequence number is `next`.
     pub(super) fn from(next: u64) -> TopicOrder {
         TopicOrder {
             next,
@@ -29,6 +31,7 @@ impl TopicOrder {
         }
     }
 
+    /// Skips this many sequence numbers, after a backup was restored.
     pub(crate) fn skip(&mut self, numbers: u64) {
         self.next += numbers;
     }

@@ -4,12 +4,13 @@ use super::Topics;
 use crate::ids::TopicKey;
 use crate::time::Millis;
 
-/// With names of usual length. Counting attributes and filter policies would take time for each subscription.
+/// The approximate memory of a topic with a name of usual length. This and the next figure are fixed, because counting
+/// attributes and filter policies would take time for each subscription.
 const TOPIC_BYTES: usize = 600;
 const SUBSCRIPTION_BYTES: usize = 500;
 
 impl Topics {
-    /// FIFO topics with deduplication ids that had expired at this time.
+    /// The FIFO topics with deduplication ids that had expired at `time`.
     pub(crate) fn with_expired_ids(&self, time: Millis) -> impl Iterator<Item = &TopicKey> {
         let orders = self.orders.iter();
         orders.filter_map(move |(key, it)| it.deduplication().has_expired(time).then_some(key))

@@ -6,14 +6,14 @@ use zonemq_filter::{Message, Mismatch, WrongType};
 
 use crate::topics::subscription::{Filter, FilterScope};
 
-/// The reason, which is displayed as a part of a sentence.
+/// Why a subscription does not receive a message. It is displayed as a part of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Omission {
     /// The HTTP endpoint has not confirmed the subscription.
     NotConfirmed,
     /// The endpoint is an e-mail address.
     Email,
-    /// The filter policy is about the body, which is no JSON object.
+    /// The filter policy applies to the body, which is not a JSON object.
     NoJson,
     /// The message fails these keys of the filter policy.
     Filtered(FilterScope, Vec<Mismatch>),
@@ -22,14 +22,15 @@ pub enum Omission {
 }
 
 impl Omission {
-    /// Why a filter rejects a message. `None` stands for a body that is no JSON object.
+    /// Why a filter rejects a message. `message` is `None` for a body that is not a JSON object.
     pub(super) fn by(filter: &Filter, message: Option<&Message>) -> Omission {
         message.map_or(Omission::NoJson, |it| {
             Omission::Filtered(filter.scope(), filter.mismatches(it))
         })
     }
 
-    /// Whether only its form keeps the message out. One that also fails by a value is meant for other subscribers.
+    /// Whether the message is rejected only for its form: its body is not JSON, or all failing keys have the wrong type.
+    /// That suggests a mistake, while a message that also fails by a value is meant for other subscribers.
     pub fn is_of_form(&self) -> bool {
         match self {
             Omission::Filtered(_, keys) => {

@@ -1,5 +1,7 @@
 //! Publishing: in one atomic step, a message reaches the queues of all matching subscriptions, or the channels to their
 //! groups. The log holds it once.
+//!
+//! The [glossary](crate#glossary) explains *channel*, *home* and *rules*.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use crate::topics::report::{CopyResult, FilterInput, Publish, Rejection};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
-/// The limit of a queue. With raw delivery, messages with more attributes are not delivered.
+/// The maximum number of attributes of a message in a queue. With raw delivery, messages with more are not delivered.
 const MAX_ATTRIBUTES: usize = 10;
 
 impl State {
@@ -48,7 +50,7 @@ impl State {
         let mut fan_out = FanOut::after(publications.len());
         let mut sent = Vec::with_capacity(publications.len());
         let texts: Vec<_> = publications.iter().zip(context.logged).collect();
-        // Each message with its alternative texts.
+        // Each chunk is a message, followed by its alternative texts.
         let published = texts.chunk_by(|_, (next, _)| !next.is_message());
         for (index, texts) in published.enumerate() {
             let (publication, logged) = texts[0];
@@ -129,7 +131,7 @@ impl State {
             return Ok(());
         }
         let is_full = |queue: &QueueKey, group: Option<&str>| {
-            // Under earlier rules, what a home passes on has no limit.
+            // Before rules 13, a home forwards messages even into a full channel.
             (self.cluster.rules.deliver_to_owners() || !self.is_home_of(queue))
                 && self.needs_full_channel(queue, group)
         };
@@ -150,7 +152,8 @@ impl State {
         Ok(())
     }
 
-    /// The position of the text for a subscriber, if the message has several. The default text comes first.
+    /// The index in `texts` of the text for a subscriber: the alternative text for its protocol, or else 0 for the
+    /// default.
     fn text_for(
         &self,
         topic: &TopicKey,
@@ -176,8 +179,9 @@ impl State {
         Some(recipients.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// The queues among the candidates whose filters match some of these messages, with the number of those. Filters are
-    /// evaluated by the iterator, which does not borrow the state, so that no entry waits for them.
+    /// The subscribed queues among the candidates whose filters match any of these messages, each with the number of
+    /// matching messages. The iterator evaluates the filters and does not borrow the state, so applying entries need not
+    /// wait for that.
     pub fn matching_queues<'p, F: Fn(&QueueKey) -> bool>(
         &self,
         topic: &TopicKey,
@@ -305,7 +309,7 @@ impl View<'_> {
         })
     }
 
-    /// `None` for a body that is no JSON object.
+    /// The part of the message that a filter with this scope reads. `None` for a body that is not a JSON object.
     fn message(&self, scope: FilterScope) -> Option<&Message> {
         match scope {
             FilterScope::MessageAttributes => {

@@ -10,18 +10,19 @@ use crate::messages::deduplication::DeduplicationIds;
 use crate::time::Millis;
 use crate::topics::subscription::{Heading, Notification};
 
-/// All that queues need to know of a published message. They never read its content.
+/// The data that queues need of a published message. They never read its content.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Published {
     pub(crate) topic: Arc<TopicKey>,
     pub(crate) id: MessageId,
     pub(crate) heading: Arc<Heading>,
+    /// When the message was published.
     pub(crate) at: Millis,
     pub(crate) content: ContentLocation,
-    /// As counted against the limit of a queue.
+    /// The size that counts against the `MaximumMessageSize` of a queue.
     pub(crate) size_bytes: usize,
     pub(crate) message_group: Option<String>,
-    /// Set for FIFO topics. FIFO queues use it whatever their own deduplication settings are.
+    /// The deduplication id, if the topic is FIFO. FIFO queues use it whatever their own deduplication settings are.
     pub(crate) deduplication: Option<DeduplicationIds>,
 }
 
@@ -40,7 +41,8 @@ impl Published {
 pub(crate) struct Recipient {
     pub(crate) subscription: SubscriptionId,
     pub(crate) queue: Arc<QueueKey>,
+    /// Whether the message is received in the JSON envelope of SNS, and not raw.
     pub(crate) has_envelope: bool,
-    /// Whether this is the dead-letter queue of the subscription. What it refuses is lost.
+    /// Whether this is the dead-letter queue of the subscription. A message that it refuses is lost.
     pub(crate) is_last_resort: bool,
 }

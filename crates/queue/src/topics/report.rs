@@ -1,4 +1,7 @@
-//! What has become of the copies of a published message, for the leader's counts. None of this is part of the state.
+//! Reports of what happened to a published message at each subscription, for the leader's statistics. They are events,
+//! and not part of the state.
+//!
+//! The [glossary](crate#glossary) explains *queue group*.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,40 +12,42 @@ use super::omission::Omission;
 use super::subscription::{Filter, FilterScope, Subscription};
 use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 
-/// Made in the group of the topic: at the publish, and when another group has acknowledged its copies.
+/// The results of one published message. The topic's Raft group makes a report at the publish, and another one each time
+/// a different group acknowledges its copies of the message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryReport {
     /// The topic of the message.
     pub topic: Arc<TopicKey>,
-    /// The id that the publisher was told.
+    /// The message id that the publisher received.
     pub message: MessageId,
     /// Present in the report of the publish itself.
     pub published: Option<Publish>,
-    /// In order. A copy that waits for another group or for an HTTP endpoint has none yet.
+    /// The results, in the order in which they occurred. A copy that waits for another group or for an HTTP endpoint has
+    /// none yet.
     pub results: Vec<(SubscriptionId, CopyResult)>,
 }
 
 /// The facts that only the report of the publish itself has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
-    /// The confirmed subscriptions of the topic.
+    /// The number of confirmed subscriptions of the topic.
     pub subscriptions: usize,
-    /// The parts of the message that their filters have read.
+    /// The parts of the message that the subscriptions' filters have read.
     pub input: FilterInput,
 }
 
-/// What has happened to the copy for one subscription.
+/// The result for one subscription's copy of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CopyResult {
-    /// The subscriber has it.
+    /// The subscriber has received the copy.
     Delivered,
-    /// The filter policy of the subscription, as it was then, does not match.
+    /// The filter policy does not match. This is the subscription as it was at the publish.
     Filtered(Arc<Subscription>),
-    /// The subscribed queue has not taken it. One of the next two results follows.
+    /// The subscribed queue has not taken the copy. `DeadLettered` or `Dropped` follows.
     Rejected(Arc<QueueKey>, Rejection),
-    /// The dead-letter queue of the subscription has it.
+    /// The dead-letter queue of the subscription has taken the copy.
     DeadLettered,
-    /// No queue has it.
+    /// No queue has taken the copy.
     Dropped,
 }
 
@@ -51,7 +56,7 @@ pub enum CopyResult {
 pub enum Rejection {
     /// The queue does not exist.
     NoQueue,
-    /// The message exceeds its `MaximumMessageSize`.
+    /// The message exceeds the queue's `MaximumMessageSize`.
     TooLarge,
     /// With raw delivery, the message has more attributes than a queue accepts.
     TooManyAttributes,
@@ -70,7 +75,8 @@ impl fmt::Display for Rejection {
     }
 }
 
-/// The parts of a message that filters have read. Finding out why one has rejected it is left to those who ask.
+/// The parts of a message that filters have read. They are kept so that the reason for a rejection can be computed later,
+/// and only if it is needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FilterInput {
     pub(super) attributes: Option<Message>,

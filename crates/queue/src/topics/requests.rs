@@ -1,4 +1,6 @@
 //! The SNS operations, except publishing.
+//!
+//! The [glossary](crate#glossary) explains *outbox* and *rules*.
 
 use crate::cluster::legacy_policies::PolicyOf;
 use crate::command::{Cooldown, Outcome, Reply};
@@ -12,7 +14,7 @@ use crate::time::Seconds;
 use crate::topics::command::{TopicCommand, TopicError, TopicOutcome};
 use crate::topics::endpoint::{Confirmation, NewSubscriber, Token};
 
-/// The maximum retention period. The delivery policy of the endpoint gives up earlier.
+/// The retention period of an outbox: 14 days, the maximum of SQS. The delivery policy of the endpoint gives up earlier.
 const OUTBOX_RETENTION: Seconds = Seconds(1_209_600);
 
 impl State {
@@ -177,6 +179,7 @@ impl State {
         given: Confirmation,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
+        // Since rules 10, the request may name any topic in the same region as the token's topic.
         let actual = self.topics.topic_of_token(token).filter(|actual| {
             self.cluster.rules.confirm_by_region()
                 && of.is_some_and(|of| of.region == actual.region)

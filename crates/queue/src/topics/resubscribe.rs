@@ -19,8 +19,8 @@ pub(crate) struct EndedSubscription {
 }
 
 impl Topics {
-    /// Called before a subscription ends. Only confirmed subscriptions can be restored, with the new token if there
-    /// is one.
+    /// Keeps a confirmed subscription of an HTTP endpoint for two days, so that it can be restored. Must be called before
+    /// the subscription ends. If `token` is given, it replaces the token that restores the subscription.
     pub(super) fn keep_for_resubscribe(
         &mut self,
         topic: &TopicKey,
@@ -45,7 +45,7 @@ impl Topics {
         }
     }
 
-    /// Drops all ended subscriptions that do not `stay`.
+    /// Drops the ended subscriptions for which `stay` is false.
     pub(super) fn forget_ended(&mut self, stay: impl Fn(&EndedSubscription) -> bool) {
         let gone = self.ended.iter().filter(|(_, ended)| !stay(ended));
         let gone: Vec<_> = gone.map(|(key, _)| key.clone()).collect();
@@ -61,7 +61,8 @@ impl Topics {
         Some(ended.subscriber.clone())
     }
 
-    /// Restores the subscription of the endpoint that was sent this token.
+    /// Restores the ended subscription whose endpoint was sent this token. `of` is the topic that the request names, if
+    /// any.
     pub(super) fn resubscribe(
         &mut self,
         of: Option<&TopicKey>,

@@ -1,4 +1,6 @@
 //! Subscriptions to topics: delivery format, filter policy, and the data of notifications.
+//!
+//! The [glossary](crate#glossary) explains *heading*, *notification* and *rules*.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -86,7 +88,7 @@ pub enum DeliveryFormat {
 }
 
 /// A parsed filter policy. It is stored as text in logs and snapshots, so every later release must accept the same
-/// policies. An extension of the syntax needs new rules.
+/// policies. An extension of the syntax needs a new rules version.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "WrittenFilter", into = "WrittenFilter")]
 pub struct Filter {
@@ -95,6 +97,7 @@ pub struct Filter {
     policy: FilterPolicy,
 }
 
+/// The encoding of a [`Filter`], which is parsed again when it is read.
 #[derive(Serialize, Deserialize)]
 struct WrittenFilter {
     text: Arc<str>,
@@ -153,7 +156,8 @@ impl Filter {
         &self.text
     }
 
-    /// Whether only nodes that [know extended filters](RulesVersion::supports_extended_filters) can parse it.
+    /// Whether the policy uses syntax that only nodes with [extended filters](RulesVersion::supports_extended_filters)
+    /// can parse.
     pub fn is_extended(&self) -> bool {
         self.policy.is_extended()
     }
@@ -183,14 +187,14 @@ pub struct Notification {
     pub subscription: SubscriptionId,
     /// The message id that was returned to the publisher. In the queue, the message has an id of its own.
     pub id: MessageId,
-    /// Optional fields.
+    /// The subject and the sequence number, if there are any.
     pub heading: Heading,
     /// When the message was published.
     pub published_at: Millis,
 }
 
-/// Optional fields of a notification. New variants go at the end. The first two are encoded like the optional subject
-/// that preceded this type.
+/// The optional subject and sequence number of a notification. New variants go at the end. The first two are encoded like
+/// an `Option` of a subject, which is what earlier snapshots contain.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Heading {
     /// No optional fields.
@@ -199,7 +203,7 @@ pub enum Heading {
     Subject(Arc<str>),
     /// A sequence number of a FIFO topic.
     Numbered {
-        /// As returned to the publisher.
+        /// The sequence number that was returned to the publisher.
         number: SequenceNumber,
         /// The subject, if there is one.
         subject: Option<Arc<str>>,
@@ -240,7 +244,7 @@ impl Notification {
         Notification::size_bytes_with(&self.topic, &self.heading)
     }
 
-    /// The same for any notification with this topic and heading.
+    /// An upper estimate of the encoded size of any notification with this topic and heading.
     pub(super) fn size_bytes_with(topic: &TopicKey, heading: &Heading) -> usize {
         let subject = heading.subject().map_or(0, str::len);
         112 + topic.account.len() + topic.region.len() + topic.name.len() + subject

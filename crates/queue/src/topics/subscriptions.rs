@@ -83,7 +83,8 @@ impl Topics {
         }
     }
 
-    /// Adds a subscription, or returns the existing one if it has the same options. All endpoints but queues must confirm it.
+    /// Adds a subscription, or returns the existing one if it has the same options. An endpoint other than a queue must
+    /// confirm the subscription.
     pub(super) fn subscribe(
         &mut self,
         topic: &TopicKey,
@@ -159,6 +160,8 @@ impl Topics {
         Ok(outcome)
     }
 
+    /// Handles a Subscribe for an endpoint that is already subscribed. `is_alike` says whether its filter and format
+    /// match.
     fn subscribe_again(
         &mut self,
         topic: &TopicKey,
@@ -216,7 +219,8 @@ impl Topics {
         found.map(|((topic, _), _)| topic)
     }
 
-    /// Confirms a subscription, or restores an ended one. Confirming twice is not an error.
+    /// Confirms a subscription, or restores an ended one. Confirming twice is not an error. `of` is the topic that the
+    /// request names, if any.
     pub(super) fn confirm(
         &mut self,
         of: Option<&TopicKey>,

@@ -1,4 +1,5 @@
-//! The key of an accepted message in memory. Snapshots contain its text, so a digest would not be enough.
+//! The compact form of a deduplication key in memory. Snapshots contain the text of each key, so the form must be
+//! reversible, and a digest would not be enough.
 
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
@@ -10,10 +11,11 @@ use crate::messages::encrypted_body::sha256;
 /// An [`AcceptedKey`] in 24 bytes and at most one allocation. Different keys stay different.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum PackedKey {
-    /// An id that is a UUID in lower case with hyphens, as most are.
+    /// A deduplication id that is a UUID in lower case with hyphens, as most are, without a message group.
     Uuid(Uuid),
+    /// Any other deduplication id without a message group.
     Id(Box<str>),
-    /// The group, followed by the id.
+    /// The name of the message group in the first `group_bytes` of `text`, followed by the deduplication id.
     InGroup {
         text: Box<str>,
         group_bytes: u32,
@@ -48,7 +50,8 @@ impl PackedKey {
         AcceptedKey { group, id }
     }
 
-    /// Different keys can have the same digest. It is cryptographic, so that a sender cannot choose many such keys.
+    /// The first 64 bits of the key's SHA-256. Different keys can have the same digest, but a cryptographic hash keeps a
+    /// sender from choosing many such keys.
     pub(super) fn digest(&self) -> u64 {
         let digest = sha256(match self {
             PackedKey::Uuid(uuid) => uuid.as_bytes(),
@@ -57,7 +60,7 @@ impl PackedKey {
         u64::from_le_bytes(std::array::from_fn(|at| digest[at]))
     }
 
-    /// The memory of its allocation.
+    /// The heap memory of the key, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         match self {
             PackedKey::Uuid(_) => 0,

@@ -1,4 +1,6 @@
-//! Messages of a page in the form in which they can be changed, and in which snapshots encode them.
+//! The open part of a page: messages as plain structs, which can be changed. Snapshots encode all pages in this form.
+//!
+//! The [glossary](crate#glossary) explains *notification*.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,11 +20,12 @@ use crate::topics::subscription::Notification;
 pub(crate) struct Page {
     /// A bit for each existing key.
     pub(super) occupied: u64,
-    /// In the order of their keys. Most are added at the back, and removed from the front.
+    /// One message for each bit of `occupied`, in the order of the keys. Most are added at the back, and removed from the
+    /// front.
     pub(super) messages: VecDeque<StoredMessage>,
 }
 
-/// A copy has the same capacity, so that the memory of a queue does not depend on its clones.
+/// A clone has the same capacity, so that the memory estimate of a queue does not depend on when it was cloned.
 impl Clone for Page {
     fn clone(&self) -> Page {
         let mut messages = VecDeque::with_capacity(self.messages.capacity());
@@ -67,7 +70,7 @@ impl Page {
     pub(super) fn insert(&mut self, bit: u64, message: StoredMessage) {
         let at = rank(self.occupied, bit);
         if self.messages.len() == self.messages.capacity() {
-            // Doubles, but ends at exactly 64.
+            // The capacity doubles, beginning with 4, but never exceeds the 64 keys of a page.
             let len = self.messages.len();
             let spare = len.max(4).min(64 - len);
             self.messages.reserve_exact(spare);

@@ -1,6 +1,13 @@
-//! Messages of a page in a third of the memory: each field is a column of a table, and cannot be changed.
+//! The packed part of a page: up to 64 messages in about a third of the memory of open ones.
 //!
-//! Packing loses nothing, not even fields that have no meaning yet, because replicas compare the encoded messages.
+//! Each message is a row of 24 numbers in an immutable table that is compressed by [`Columns`]. A column takes as many
+//! bits per row as the range of its values needs, so the fields are first made small: times become differences from the
+//! send time, and shared values such as group names become indexes into a list (dictionary encoding). A column that is
+//! zero in all rows takes no memory.
+//!
+//! Packing is lossless, even for fields that are not valid yet, because replicas compare the encoded messages.
+//!
+//! The [glossary](crate#glossary) explains *heading* and *origin*.
 
 use std::sync::Arc;
 
@@ -16,8 +23,8 @@ use crate::messages::visibility::Visibility;
 use crate::time::Millis;
 use crate::topics::subscription::Heading;
 
-// The columns. Most are zero for most messages: times are relative to `SENT_AT`, and the places in the lists of
-// `PackedMessages` count from 1.
+// The numbers of the columns. A 128-bit id has two, for its high and low half. Times other than `SENT_AT` are relative to
+// `SENT_AT`. `GROUP`, `SOURCE`, `ORIGIN` and `HEADING` are indexes from 1 into the lists of `PackedMessages`, or 0.
 const ID: [usize; 2] = [0, 1];
 const SECRET: usize = 2;
 const INDEX: usize = 3;
@@ -28,12 +35,12 @@ const FIRST_RECEIVED_AT: usize = 7;
 const LAST_RECEIVED_AT: usize = 8;
 const RECEIVE_COUNT: usize = 9;
 const VISIBILITY: usize = 10;
-/// A time, or a position relative to the key.
+/// The end of a delay or visibility timeout, or the distance from the key to a position at the back of the queue.
 const VISIBILITY_VALUE: usize = 11;
 const FLAGS: usize = 12;
 const GROUP: usize = 13;
 const SOURCE: usize = 14;
-/// The bits in which the id of a dead letter differs from its message id.
+/// The deduplication id of a dead letter XOR its message id, which is zero if they are equal.
 const DEAD_LETTER_ID: [usize; 2] = [15, 16];
 const EARLIER_RECEIVES: usize = 17;
 const HISTORY_TIME: usize = 18;
@@ -58,7 +65,7 @@ pub(crate) struct PackedMessages {
     headings: Box<[Arc<Heading>]>,
 }
 
-/// The place of a shared value in a list, to which it is added if need be. 0 for none.
+/// The index, from 1, of a shared value in a list, to which it is added if it is missing. Returns 0 for `None`.
 fn place_in<T: ?Sized>(list: &mut Vec<Arc<T>>, value: Option<&Arc<T>>) -> u64 {
     let Some(value) = value else {
         return 0;
@@ -207,7 +214,7 @@ impl PackedMessages {
         MessageId(id_of(ID.map(|it| self.columns.get(row, it))))
     }
 
-    /// Returns the location of the content in a row.
+    /// Returns a function that reads the content location of a row. The three columns are looked up only once.
     pub(super) fn contents(&self) -> impl Fn(usize) -> ContentLocation + Copy {
         let [index, offset, length] = [INDEX, OFFSET, LENGTH].map(|it| self.columns.column(it));
         move |row| content_of([index(row), offset(row), length(row)])
@@ -221,7 +228,7 @@ impl PackedMessages {
         self.columns.get(row, SOURCE) != 0
     }
 
-    /// The memory behind an `Arc`, with the headings, but without the names that the messages of a queue share.
+    /// The memory of the table in an `Arc`, with the headings, but without the names that the messages of a queue share.
     pub(super) fn memory_bytes(&self) -> usize {
         let lists = [
             size_of_val(&*self.groups),

@@ -1,4 +1,4 @@
-//! Reads the messages of a page, whether they are open or packed.
+//! Reads the messages of a page, whether they are open (plain structs) or packed (compressed columns).
 
 use std::borrow::Cow;
 
@@ -10,16 +10,16 @@ use crate::message::ContentLocation;
 use crate::messages::stored_message::StoredMessage;
 use crate::time::Millis;
 
-/// A message where it is stored. Only [`read`](Self::read) can allocate.
+/// A reference to a stored message. Only [`read`](Self::read) can allocate.
 #[derive(Clone, Copy)]
 pub(crate) enum MessageView<'p> {
     Open(&'p StoredMessage),
-    /// With its row and its key.
+    /// A packed table, the row of the message in it, and the key of the message.
     Packed(&'p PackedMessages, usize, MessageKey),
 }
 
 impl<'p> MessageView<'p> {
-    /// All fields.
+    /// The whole message, which is unpacked into a copy if need be.
     pub(crate) fn read(self) -> Cow<'p, StoredMessage> {
         match self {
             Self::Open(message) => Cow::Borrowed(message),
@@ -86,7 +86,7 @@ impl<'p> PageView<'p> {
         self.open.map_or(0, |it| it.occupied) | self.packed.map_or(0, |it| it.live)
     }
 
-    /// In order.
+    /// The messages of both parts, in the order of their keys.
     pub(super) fn messages(self) -> impl Iterator<Item = (MessageKey, MessageView<'p>)> {
         keys_in(self.number.0, self.occupied()).filter_map(move |key| {
             let open = self.open.and_then(|it| it.view(key));
@@ -94,7 +94,8 @@ impl<'p> PageView<'p> {
         })
     }
 
-    /// In order. Each compaction reads them for all messages, so the columns are found only once.
+    /// The content locations, in the order of the keys. Each compaction of the log reads those of all messages, so the
+    /// packed columns are looked up once for the page.
     pub(super) fn content_locations(self) -> impl Iterator<Item = ContentLocation> {
         let packed = self.packed.map(|it| it.messages.contents());
         self.messages().map(move |it| match (it.1, packed) {

@@ -1,4 +1,6 @@
 //! Message move tasks: their status and history.
+//!
+//! The [glossary](crate#glossary) explains *home*, *partition* and *spread queue*.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{GroupId, MoveTaskId, QueueKey};
 use crate::time::Millis;
 
-/// Tasks that are kept for each queue: as many as ListMessageMoveTasks can return.
+/// The number of tasks that are kept for each queue, which is the most that ListMessageMoveTasks can return.
 const TASKS_PER_QUEUE: usize = 10;
 
-/// The id of a spread queue's task begins with the number after that of its home, so that no partition has another task
-/// with this id.
+/// The low bits of a task id, which count the tasks of a Raft group. For a spread queue, the bits above are the number of
+/// its home plus one, so that the id differs from those of all other tasks in every partition.
 const COUNTER_BITS: u32 = 48;
 
 impl MoveTaskId {
@@ -59,9 +61,11 @@ pub enum MoveFailure {
 /// All tasks by source queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct MoveTasks {
-    /// Newest first.
+    /// The latest tasks of each source queue, newest first.
     by_source: BTreeMap<QueueKey, VecDeque<MoveTask>>,
+    /// The source queues whose latest task is running.
     running: BTreeSet<QueueKey>,
+    /// The number of tasks that this Raft group has ever started.
     started: u64,
 }
 
@@ -81,7 +85,7 @@ impl MoveTasks {
         self.of(source).next()
     }
 
-    /// The id of the next task. `home` is this group, if the source is spread.
+    /// The id of the next task. `home` is this Raft group if the source queue is spread, and `None` otherwise.
     pub(super) fn next_id(&self, home: Option<GroupId>) -> MoveTaskId {
         let prefix = home.map_or(0, |home| u64::from(home.0) + 1);
         MoveTaskId((prefix << COUNTER_BITS) + self.started + 1)
@@ -99,7 +103,8 @@ impl MoveTasks {
         Some(id)
     }
 
-    /// Starts this partition's part of a task that the home has started. It replaces the part of an earlier task.
+    /// Starts this partition's part of a task that the home of a spread queue has started. A running part of an earlier
+    /// task is cancelled.
     pub(crate) fn start_part(
         &mut self,
         source: &QueueKey,
@@ -134,7 +139,8 @@ impl MoveTasks {
         (latest.id == id && latest.status == MoveTaskStatus::Running).then_some(latest)
     }
 
-    /// Counts a message that has arrived in another group, even if its task has ended since. A refusal ends the task.
+    /// Records the acknowledgement of a message that went to another Raft group. The message counts as moved even if its
+    /// task has ended since. If the destination refused it, the task fails.
     pub(crate) fn settle(&mut self, source: &QueueKey, id: MoveTaskId, is_refused: bool) {
         let mut tasks = self.by_source.get_mut(source).into_iter().flatten();
         let Some(task) = tasks.find(|task| task.id == id) else {
