@@ -7,17 +7,18 @@ use crate::segment::SegmentId;
 /// The start of a damaged part of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DamagedWrite {
-    /// The segment.
+    /// The damaged segment.
     pub segment: SegmentId,
-    /// The offset in it, in bytes.
+    /// The offset in the segment, in bytes.
     pub offset: u64,
-    /// What is wrong there.
+    /// The kind of damage.
     pub kind: DamageKind,
-    /// Whether it was reported when the log was last opened. A repair leaves the place as it is, and appends the data.
+    /// Whether the damage was already reported when the log was opened before. A repair appends the lost data and leaves
+    /// the damaged place as it is, so it is found at each start.
     pub is_known: bool,
 }
 
-/// What is wrong with a segment.
+/// The kind of damage in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DamageKind {
     /// Durable data was changed, or has become zeros.

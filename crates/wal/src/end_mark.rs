@@ -1,5 +1,9 @@
-//! The end mark: a position up to which the log is durable, and the state of each group there. It is kept outside of
-//! the segments, so that the proof of a write does not vanish with that write.
+//! The end mark: a position up to which the log is durable, and the state of each group at that position.
+//!
+//! If a disk loses the last writes of a log, the log looks as if they had never happened, and the node would forget votes
+//! and entries that it has acknowledged. The mark is kept outside of the segments, so that the proof of a write does not
+//! vanish with that write. Recovery treats anything unreadable before the mark as damage, and not as a torn write. A mark
+//! must therefore never name a write that is not durable.
 //!
 //! ```text
 //! magic | version | bytes of the content | CRC32C of the content | content
@@ -8,6 +12,8 @@
 //! ```
 //!
 //! A mark says nothing about later writes. So an old one stays true, whatever has been appended or truncated since.
+//!
+//! The [glossary](crate#glossary) explains *end mark*, *note*, *purge*, *seed* and *unknown loss*.
 
 pub(crate) mod files;
 pub(crate) mod marker;
@@ -24,24 +30,25 @@ use crate::segment::{SegmentHeader, SegmentId};
 const MAGIC: &[u8; 8] = b"ZONEMQEM";
 const VERSION: u32 = 1;
 
-/// Where the log ended at some moment.
+/// The content of an end mark: where the log ended at some moment, and what it contained then.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct EndMark {
     pub(crate) segment: MarkedSegment,
     /// The end of the last durable write in that segment.
     pub(crate) end: u64,
-    /// The checksum of that write's head. After damage, a release without marks may have put another write there.
+    /// The checksum at the start of the last durable write. After damage, a release without marks may have put another
+    /// write at the same position, and the checksum shows that.
     pub(crate) last_write: u32,
     /// All segments that must exist, in order.
     pub(crate) segments: Vec<SegmentId>,
     pub(crate) groups: BTreeMap<GroupId, MarkedGroup>,
     /// Segments that have lost writes which no mark covered, until [`crate::Wal::clear_unknown_loss`].
     pub(crate) unknown_losses: Vec<MarkedSegment>,
-    /// The damage that was reported when the log was opened: segments and offsets.
+    /// The segment and offset of each damaged place that was reported when the log was opened.
     pub(crate) known_damage: Vec<(SegmentId, u64)>,
 }
 
-/// A segment as it should be.
+/// The header and length that a segment must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MarkedSegment {
     pub(crate) header: SegmentHeader,
@@ -49,11 +56,12 @@ pub(crate) struct MarkedSegment {
     pub(crate) length: u64,
 }
 
-/// The latest small records of a group, and the ids of its entries.
+/// The latest vote, note and purge of a group, and the ids of its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MarkedGroup {
     pub(crate) vote: Option<Bytes>,
     pub(crate) note: Option<Bytes>,
+    /// The index of the last purged entry, and the payload of the purge record.
     pub(crate) purged: Option<(u64, Bytes)>,
     pub(crate) ids: EntryIds,
 }
@@ -160,7 +168,8 @@ fn take_segment(from: &mut &[u8]) -> Option<MarkedSegment> {
     })
 }
 
-/// A backlog has thousands of segments, but few runs of consecutive ones: the first of each, and their number.
+/// Encodes segment ids with run-length encoding: the first id and the length of each run of consecutive ids. A backlog
+/// has thousands of segments, but few runs.
 fn put_segments(into: &mut Vec<u8>, segments: &[SegmentId]) {
     let runs: Vec<_> = segments.chunk_by(|one, next| one.next() == *next).collect();
     put_list(into, runs.into_iter(), |into, run| {
@@ -177,7 +186,7 @@ fn take_segments(from: &mut &[u8]) -> Option<Vec<SegmentId>> {
     Some(runs.into_iter().flatten().map(SegmentId).collect())
 }
 
-/// An optional field is a list of at most one item.
+/// Encodes the state of a group. An optional field is encoded as a list of at most one item.
 fn put_group(into: &mut Vec<u8>, (id, group): (&GroupId, &MarkedGroup)) {
     put_u32(into, id.0);
     put_list(into, group.vote.iter(), put_payload);

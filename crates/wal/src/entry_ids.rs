@@ -1,5 +1,10 @@
-//! The ids of the entries that a group's log should have. They are few numbers, so the end mark can repeat them far from
-//! the entries themselves.
+//! The terms and indexes of the entries that a group's log should have, run-length encoded.
+//!
+//! A term usually has many entries, so each term is stored as one range of indexes: the entries 1 to 900 of term 3 and
+//! 901 to 950 of term 4 are two runs. This is small enough for the end mark to repeat it, and recovery compares it with
+//! the entries that it can read.
+//!
+//! The [glossary](crate#glossary) explains *end mark*.
 
 /// Identifies an entry of a group's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +27,8 @@ pub(crate) struct TermRun {
 pub(crate) struct EntryIds(pub(crate) Vec<TermRun>);
 
 impl EntryIds {
-    /// Makes this the last entry. Terms never decrease, so all entries between two of one term have that term.
+    /// Appends an entry, and removes any entries from its index on. Terms never decrease, so if the previous run has the
+    /// same term, all entries between have that term too, even if they were never pushed.
     pub(crate) fn push(&mut self, EntryId { term, index }: EntryId) {
         self.truncate_from(index);
         match self.0.last_mut() {

@@ -1,4 +1,11 @@
-//! The index in memory: the location of each entry in the segments.
+//! The index in memory: the segment and offset of each entry.
+//!
+//! The entries of a group are appended in the order of their indexes, so the index stores *runs*: a first index, a
+//! segment, and a 4-byte offset for each consecutive entry. For example, entry 102 is the third offset of a run that
+//! begins at 100. The runs of a group never overlap, because a new entry first truncates all entries from its index on.
+//! Retained parts are sparse, and have an index of their own (`retained.rs`).
+//!
+//! The [glossary](crate#glossary) explains *batch*, *live*, *retained*, *seed* and *summary*.
 
 mod retained;
 
@@ -10,13 +17,13 @@ use crate::record::{GroupId, Record, Seed};
 use crate::segment::SegmentId;
 use crate::summary::{GroupSummary, Summary};
 
-/// What is known of a segment.
+/// The checksum seed of a segment, and the totals that decide when it can be removed.
 #[derive(Debug)]
 struct Segment {
     seed: Seed,
-    /// The size of all entries and retained parts in it.
+    /// The size in bytes of all entries and retained parts in the segment.
     payload_bytes: u64,
-    /// The highest index of each group that has entries or retained parts in it.
+    /// The highest index of each group that has entries or retained parts in the segment.
     last_indexes: BTreeMap<GroupId, u64>,
 }
 
@@ -27,7 +34,7 @@ pub(crate) struct RecordLocation {
     pub(crate) offset: u32,
 }
 
-/// What the log has of an entry.
+/// Where an entry is stored, and whether it is still whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntryLocation {
     /// The whole entry.
@@ -49,11 +56,12 @@ impl EntryLocation {
 pub struct SealedSegment {
     /// The id of the segment.
     pub id: SegmentId,
-    /// The size of all entries and retained parts in it, including those of other groups.
+    /// The size in bytes of all entries and retained parts in the segment, including those of other groups.
     pub payload_bytes: u64,
-    /// The highest index that the group has in it.
+    /// The highest index that the group has in the segment.
     pub last_index: u64,
-    /// The live bytes of all other groups in it; `None` until each of them has reported those.
+    /// The live bytes of all other groups in the segment. `None` until each of them has reported live data that covers
+    /// it.
     pub live_bytes_of_others: Option<u64>,
 }
 
@@ -65,8 +73,8 @@ struct Run {
 }
 
 impl Run {
-    /// Frees the capacity of a run that has stopped growing. It is copied, because the allocator does not shrink a block
-    /// that is more than half full.
+    /// Frees the spare capacity of a run that has stopped growing. The offsets are copied, because the allocator does not
+    /// shrink a block that is more than half full.
     fn trim(&mut self) {
         if self.offsets.len() < self.offsets.capacity() {
             self.offsets = self.offsets.as_slice().into();
@@ -76,7 +84,7 @@ impl Run {
 
 #[derive(Debug, Default)]
 struct GroupIndex {
-    /// By the index of the first entry. Runs do not overlap.
+    /// The runs by the index of their first entry. Runs do not overlap.
     runs: BTreeMap<u64, Run>,
     kept: RetainedIndex,
 }
@@ -86,7 +94,7 @@ struct GroupIndex {
 pub(crate) struct EntryIndex {
     segments: BTreeMap<SegmentId, Segment>,
     groups: BTreeMap<GroupId, GroupIndex>,
-    /// The latest report of each group.
+    /// The live data that each group has last reported.
     pub(crate) live: BTreeMap<GroupId, LiveData>,
 }
 
@@ -134,7 +142,7 @@ impl EntryIndex {
         last.map_or(SegmentId(0), |(id, _)| *id)
     }
 
-    /// Adds a record at an offset of a segment.
+    /// Updates the index for a record at this offset of a segment.
     pub(crate) fn note(&mut self, record: &Record, segment: SegmentId, offset: usize) {
         if let (Some((group, index, bytes)), Some(segment)) =
             (payload_of(record), self.segments.get_mut(&segment))
@@ -143,7 +151,7 @@ impl EntryIndex {
             let last = segment.last_indexes.entry(group).or_default();
             *last = (*last).max(index);
         }
-        // A segment is longer than configured only if a single batch needs it.
+        // Offsets fit into 32 bits, since a segment is longer than configured only if a single batch needs it.
         let offset = u32::try_from(offset).unwrap_or(u32::MAX);
         match record {
             Record::Entry { group, index, .. } => {
@@ -226,7 +234,7 @@ impl EntryIndex {
         }
     }
 
-    /// Removes a single entry that must not be read.
+    /// Removes a single entry, which splits its run. Recovery does this for entries whose truncation record was lost.
     pub(crate) fn forget(&mut self, group: GroupId, index: u64) {
         let runs = &mut self.groups.entry(group).or_default().runs;
         let Some((first, run)) = runs.range_mut(..=index).next_back() else {
@@ -268,6 +276,7 @@ impl EntryIndex {
     }
 }
 
+/// The group, the index and the payload size of a record that holds an entry or parts of one.
 fn payload_of(record: &Record) -> Option<(GroupId, u64, usize)> {
     match record {
         Record::Entry {

@@ -1,4 +1,6 @@
 //! Errors of the log, with advice for the operator.
+//!
+//! The [glossary](crate#glossary) explains *end mark*.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -51,21 +53,21 @@ impl From<DiskError> for WalFailed {
     }
 }
 
-/// Why the log cannot be opened. Nothing was changed.
+/// Why the log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum OpenError {
     /// The file system reported an error.
     #[error("cannot open the log: {0}")]
     Disk(#[from] DiskError),
-    /// A file is not a segment. The votes in it may be lost.
+    /// A file has the name of a segment, but no valid header. The votes in it may be lost.
     #[error(
         "the log is damaged: {} is no longer a segment; replace this node's data by a copy, or remove it and let the \
          node rejoin",
         path.display()
     )]
     NotASegment { path: PathBuf },
-    /// The newest segment is another file than the end mark says. Its records must not be taken for this node's.
+    /// The newest segment is not the file that the end mark describes. Its records must not be taken for this node's.
     #[error(
         "the log is damaged: {} belongs to another log than the files end-mark-* beside it; restore the file, or remove \
          this node's data and let the node rejoin. If a release before 0.4.0 has run last, delete only end-mark-*",

@@ -1,4 +1,7 @@
-//! The fields of summaries and end marks. Numbers are little-endian.
+//! Encodes and decodes the fields of summaries and end marks. Numbers are little-endian. Each `take_` function consumes
+//! its field from the front of a slice, and returns `None` if the slice is too short.
+//!
+//! The [glossary](crate#glossary) explains *end mark* and *summary*.
 
 pub(crate) fn put_u32(into: &mut Vec<u8>, number: u32) {
     into.extend(number.to_le_bytes());
@@ -9,7 +12,7 @@ pub(crate) fn put_u64(into: &mut Vec<u8>, number: u64) {
 }
 
 pub(crate) fn put_count(into: &mut Vec<u8>, count: usize) {
-    // These files are smaller than 4 GiB, and each counted item takes up bytes in them.
+    // Summaries and end marks are smaller than 4 GiB, and each counted item takes at least a byte, so the count fits.
     put_u32(into, u32::try_from(count).unwrap_or(u32::MAX));
 }
 

@@ -1,4 +1,6 @@
-//! The layout of a segment, for tests that damage one and must know what they hit.
+//! Lists the byte ranges of a segment with their meaning, for tests that damage a segment and must know what they hit.
+//!
+//! The [glossary](crate#glossary) explains *batch* and *retire*.
 
 use std::ops::Range;
 
@@ -26,7 +28,7 @@ pub enum RegionKind {
     Head,
     /// The trailer of a batch, which is read only if the batch is damaged.
     End,
-    /// Which segments exist: written by the log itself.
+    /// A list of existing or retired segments, which the log writes itself.
     Segments,
     /// An appended record.
     Record(Record),

@@ -1,12 +1,31 @@
 //! The write-ahead log that all Raft groups of a node share.
 //!
-//! [`Wal::append`] only queues records. A writer puts everything that is waiting into one batch, makes it durable with
-//! one fdatasync, and then calls the completions in order. [`Wal::open`] replays the log. It distinguishes a write that
-//! was torn by a crash, which nobody relies on and which is cut off, from damage to durable data, which it reports to
-//! the group. An end mark outside of the segments shows how far the log reached.
+//! [`Wal::append`] only queues records. A writer thread puts everything that is waiting into one batch, makes it durable
+//! with one fdatasync (group commit), and then calls the completions in order. [`Wal::open`] replays the log. It
+//! distinguishes a write that was torn by a crash, which was never acknowledged and is cut off, from damage to durable
+//! data, which it reports to the Raft group. An end mark outside of the segments shows how far the log reached.
 //!
 //! The README of this crate describes the files and the rules. To see them at work, read `record`, `segment` and
 //! `recovery`, in this order.
+//!
+//! # Glossary
+//!
+//! | term | meaning |
+//! |---|---|
+//! | segment | One file of the log. The newest is *current*, and is written at its end. |
+//! | sealed | A segment is sealed, or *full*, once the log has continued in the next one. It is only read. |
+//! | batch | Records that are written with one call and one sync. Also called a *write*. |
+//! | entry | A Raft log entry of one group. Its payload contains the bodies of messages. |
+//! | note | A small record of which only the latest counts, like a vote. The caller decides what it contains. |
+//! | purge | A record that a group's entries up to an index are in a snapshot. Their message bodies may still be needed. |
+//! | live | Data of purged entries is live as long as a group's snapshot refers to it ([`LiveData`]). |
+//! | retained | Live parts of an entry that were written again, so that an old segment can go ([`Record::Retained`]). |
+//! | retire | To record in the log that a segment is not needed any more. Its file is removed afterwards. |
+//! | opening | The first batch of a segment. It lists all segments, and repeats the latest votes, notes and purges. |
+//! | summary | A file beside a sealed segment with the offsets of its entries. |
+//! | seed | The initial value of the checksums in a segment, derived from its id and its random *salt*. |
+//! | end mark | A separate file that records how far the log was durable, and each group's state there. Also *mark*. |
+//! | unknown loss | Durable writes are lost, and neither the end mark nor the rest of the log shows what they contained. |
 
 mod damage;
 mod deprecated;
@@ -71,14 +90,14 @@ use crate::writer::Writer;
 
 /// The number of reader threads; each blocks while it waits for the disk.
 const READERS: usize = 4;
-/// How many reads may wait for one reader. More of them make the callers wait.
+/// The maximum number of reads that wait for one reader thread. When its queue is full, callers wait.
 const WAITING_READS: usize = 256;
 
 /// The log of a node. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Wal {
-    // The queue has no limit of its own. The proposer and openraft's replication limit the entries that are not durable
-    // yet.
+    // This queue to the writer is unbounded. The proposer and openraft's replication limit the entries that are not
+    // durable yet.
     messages: mpsc::UnboundedSender<Message>,
     failure: watch::Receiver<Option<WalFailed>>,
     stats: Arc<Stats>,
@@ -90,13 +109,14 @@ pub struct Wal {
     had_unknown_loss: bool,
 }
 
+/// The request queues of the reader threads, which are used in round-robin order.
 #[derive(Debug)]
 struct Readers {
     questions: Vec<mpsc::Sender<ReadRequest>>,
     next: AtomicUsize,
 }
 
-/// The [`SharedIndex`], independent of the type of its files.
+/// The operations of [`SharedIndex`] as a trait object, so that [`Wal`] is not generic over the disk.
 trait Map: std::fmt::Debug + Send + Sync {
     fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes>;
     fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId>;
@@ -129,7 +149,7 @@ impl<D: Disk> Map for SharedIndex<D> {
 }
 
 impl Wal {
-    /// Opens the log, or creates it, and replays it. Its end is marked in the background.
+    /// Opens the log, or creates it, and replays it. The end mark is written in the background.
     pub async fn open<W: World>(
         world: &W,
         options: Options,
@@ -137,7 +157,7 @@ impl Wal {
         Wal::open_with(world, options, Marking::Background).await
     }
 
-    /// The same with a choice of when the end is marked.
+    /// Like [`Wal::open`], with a choice of when the end mark is written.
     pub async fn open_with<W: World>(
         world: &W,
         options: Options,
@@ -213,8 +233,8 @@ impl Wal {
         self.had_unknown_loss
     }
 
-    /// Notes that each group has stored what it may have lost. Until then, an unknown loss is reported each time the
-    /// log is opened.
+    /// Clears the unknown loss, once each group has durably recorded that it may have lost data. Until then, the loss is
+    /// reported each time the log is opened.
     pub async fn clear_unknown_loss(&self) -> Result<(), WalFailed> {
         let (done, cleared) = oneshot::channel();
         let done = Box::new(|result| drop(done.send(result)));
@@ -237,7 +257,8 @@ impl Wal {
         copied.await.map_err(closed)?
     }
 
-    /// Reads durable entries of a group, at least one and up to `limit_bytes`.
+    /// Reads durable entries of a group in the range `from..until`. It stops before their payloads exceed `limit_bytes`,
+    /// but returns at least one.
     pub async fn read_entries(
         &self,
         group: GroupId,
@@ -294,9 +315,9 @@ impl Wal {
         self.map.current()
     }
 
-    /// Whether the disk has room for the segment after the current one. Waits until that is known, because a fast
-    /// writer can fill a whole segment before. If the last segment is full, not even the records that free space can be
-    /// written.
+    /// Whether the disk has room for the segment after the current one. This waits for the attempt to preallocate it,
+    /// because a fast writer could otherwise fill the current segment first. If the last segment is full, not even the
+    /// records that free space can be written.
     pub async fn has_room(&self) -> bool {
         let next = self.current_segment().next();
         self.stats.has_room_for(next).await
@@ -332,7 +353,7 @@ impl Wal {
         durable.await.unwrap_or(Err(WalFailed::Closed))
     }
 
-    /// Becomes `Some` for good when the log has failed.
+    /// Watches for a failure of the log. The value becomes `Some` when the log has failed, and stays so.
     pub fn failure(&self) -> watch::Receiver<Option<WalFailed>> {
         self.failure.clone()
     }

@@ -1,4 +1,11 @@
 //! Decides which segments can be removed: those without live data of any group.
+//!
+//! Message bodies stay in the log after their entries are purged, so the log cannot tell by itself which data is needed.
+//! Each group reports how many bytes of each segment its latest snapshot refers to. A segment is garbage if, for every
+//! group with data in it, the report covers the segment and lists no bytes there, and the group's entries in it are
+//! purged. A segment that a report does not cover is kept.
+//!
+//! The [glossary](crate#glossary) explains *live* and *purge*.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +15,16 @@ use crate::segment::SegmentId;
 /// The live data of a group besides entries that are not purged: the message bodies that its latest snapshot refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LiveData {
-    /// Entries after this one are not covered.
+    /// The last entry that the report covers.
     pub through: u64,
-    /// This segment and later ones are not covered.
+    /// The first segment that the report does not cover.
     pub before: SegmentId,
     /// The live bytes in each segment; segments without live data are left out.
     pub bytes: BTreeMap<SegmentId, u64>,
 }
 
 impl LiveData {
-    /// The live bytes in a segment in which the group's highest index is `last`; `None` if it is not covered.
+    /// The live bytes in a segment in which the group's highest index is `last`. `None` if the report does not cover it.
     pub(crate) fn bytes_in(&self, segment: SegmentId, last: u64) -> Option<u64> {
         let is_covered = last <= self.through && segment < self.before;
         is_covered.then(|| self.bytes.get(&segment).copied().unwrap_or(0))

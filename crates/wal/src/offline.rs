@@ -1,4 +1,6 @@
 //! Reads the whole log of a stopped node without changing it, to check that it is intact.
+//!
+//! The [glossary](crate#glossary) explains *end mark*.
 
 use std::path::Path;
 
@@ -13,12 +15,13 @@ use crate::recovery::{self, Access};
 use crate::replay::{Recovered, RecoveredEntry};
 use crate::shared_index::SharedIndex;
 
-/// There are no other readers, and most segments are read from start to end.
+/// The maximum number of open segment files. Few are needed, since there is one reader, which reads most segments from
+/// start to end.
 const OPEN_SEGMENTS: usize = 16;
 
-/// The log of a stopped node. It can be read as long as this exists.
+/// The log of a stopped node, opened for reading.
 pub struct OfflineLog<W: World> {
-    /// What a node would recover from this log.
+    /// The state that a node would recover from this log.
     pub recovered: Recovered,
     /// The number of segments.
     pub segments: usize,
@@ -36,7 +39,8 @@ impl<W: World> std::fmt::Debug for OfflineLog<W> {
 }
 
 impl<W: World> OfflineLog<W> {
-    /// Reads the whole log. If it has no end mark, only [`OfflineLog::read_with`] notices each truncated segment.
+    /// Reads the whole log. If it has no end mark, this may miss that the last segment is truncated, because the size of
+    /// segments is unknown. [`OfflineLog::read_with`] takes that size.
     pub async fn read(
         world: &W,
         directory: &Path,
@@ -66,7 +70,7 @@ impl<W: World> OfflineLog<W> {
         })
     }
 
-    /// Reads entries of a group that are not purged, at least one and up to `limit_bytes`.
+    /// Reads entries of a group in the range `from..until`, like [`Wal::read_entries`](crate::Wal::read_entries).
     pub async fn read_entries(
         &self,
         group: GroupId,

@@ -1,5 +1,13 @@
-//! The open files of segments: the current one, and those that were read recently, up to a limit. A process may have a
-//! few hundred open files, while a log can have thousands.
+//! A cache of open segment files. A process may have only a few hundred open files, while a log can have thousands of
+//! segments.
+//!
+//! The current segment is always open. The others are evicted by the CLOCK algorithm (second chance), which approximates
+//! LRU. The files wait in a queue, and a read only sets a flag, so it needs no exclusive lock. When too many are open,
+//! the first file of the queue is closed, unless its flag is set: then the flag is cleared, and the file moves to the
+//! back. A file that was just added is never the one that is closed. Readers hold an `Arc`, so closing a file never
+//! interrupts a read.
+//!
+//! The [glossary](crate#glossary) explains *seed*.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::record::Seed;
 use crate::segment::SegmentId;
 
-/// An open segment.
+/// The open file of a segment, with the seed that is needed to verify its records.
 pub(crate) struct Readable<F> {
     pub(crate) file: F,
     pub(crate) seed: Seed,
@@ -16,19 +24,18 @@ pub(crate) struct Readable<F> {
 
 struct Open<F> {
     segment: Arc<Readable<F>>,
-    /// Whether it was read since it was opened or last considered for closing.
+    /// The reference bit: whether the file was read since it was opened or last considered for closing.
     was_read: AtomicBool,
 }
 
-/// The open files.
+/// The open files of a log's segments.
 pub(crate) struct OpenFiles<F> {
-    /// The limit for full segments.
+    /// The maximum number of open files besides the current segment.
     most: usize,
     files: BTreeMap<SegmentId, Open<F>>,
     /// The current segment, which is never closed.
     written: Option<SegmentId>,
-    /// The other open files. The first one is closed next, unless it was read: then it moves to the end. So a read does
-    /// not have to reorder anything.
+    /// The open files other than the current segment, in the order in which they are considered for closing.
     turns: VecDeque<SegmentId>,
 }
 
@@ -65,13 +72,15 @@ impl<F> OpenFiles<F> {
         self.put(id, segment);
     }
 
-    /// Prepares for a copy that replaces the file of the current segment and is set by [`OpenFiles::write`]. The old
-    /// file can be read until then.
+    /// Prepares for a copy that replaces the file of the current segment and is then set by [`OpenFiles::set_current`].
+    /// Until then, the old file can be read, and is not reported as the current one, so that nobody takes its replacement
+    /// for a removal.
     pub(crate) fn expect_copy(&mut self) {
         self.written = None;
     }
 
-    /// Adds a file that was opened for reading, unless another reader was faster.
+    /// Adds a file that was opened for reading, and returns it. If another reader has opened the segment in the meantime,
+    /// that reader's file is returned instead.
     pub(crate) fn read(&mut self, id: SegmentId, segment: Readable<F>) -> Arc<Readable<F>> {
         if let Some(open) = self.get(id) {
             return open;
@@ -89,6 +98,7 @@ impl<F> OpenFiles<F> {
         }
     }
 
+    /// Adds or replaces a file, and closes others while too many are open.
     fn put(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
         let was_read = AtomicBool::new(false);
         self.files.insert(id, Open { segment, was_read });

@@ -1,4 +1,6 @@
 //! The options for opening a log, and the progress of opening it.
+//!
+//! The [glossary](crate#glossary) explains *end mark*.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +13,8 @@ pub struct Options {
     pub directory: PathBuf,
     /// The size of a segment. Segments are preallocated, and space is freed in this unit.
     pub segment_bytes: u64,
-    /// How many full segments are kept open for readers, at least one. Others are opened when they are read.
+    /// The maximum number of full segments that are kept open for readers, at least one. Others are opened when they are
+    /// read.
     pub open_segments: usize,
     /// Reports how much of the log was read while it is opened.
     pub progress: Progress,
@@ -26,7 +29,8 @@ pub enum Marking {
     EachWrite,
 }
 
-/// How many bytes must be read before a node can serve, and how many were read. Clones share it.
+/// The number of bytes that must be read before a node can serve, and the number that were read. Clones share the
+/// counters.
 #[derive(Clone, Debug, Default)]
 pub struct Progress(Arc<Counts>);
 

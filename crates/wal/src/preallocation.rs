@@ -1,9 +1,12 @@
 //! Preallocates segments, and removes those that are not needed any more.
 //!
-//! A small write becomes durable in half the time if its blocks are already allocated and written. So while one segment
-//! fills up, the next one is filled with zeros. Large writes gain nothing by that, and the disk would write everything
-//! twice: for these the blocks are only allocated. Old files are not reused, because their data could not be
-//! distinguished from a partly lost new write.
+//! A small write becomes durable in half the time if its blocks are already allocated and written, because the sync then
+//! changes no metadata of the file. So while one segment fills up, a background thread fills the next one with zeros.
+//! Large writes gain nothing by that, and the disk would write everything twice: for these the blocks are only allocated.
+//! A file gets the name of a segment only when its header and its zeros are durable. Old files are not reused, because
+//! recovery relies on unwritten sectors being zero.
+//!
+//! The [glossary](crate#glossary) explains *summary*.
 
 mod removals;
 mod worker;
@@ -23,18 +26,18 @@ use crate::segment_file::{Current, Prepared};
 use crate::stats::Stats;
 use worker::Worker;
 
-/// With fewer writes per segment than this, the writes are large: above 64 KiB each with segments of 16 MiB. Then a
-/// sync takes hardly longer on blocks that were never written, and writing zeros would be wasted.
+/// If fewer writes than this have filled a segment, they count as large: above 64 KiB on average with segments of 16 MiB.
+/// Then a sync takes hardly longer on blocks that were never written, and writing zeros would be wasted.
 pub(crate) const FEW_WRITES: u64 = 256;
 type PreparedSender<F> = oneshot::Sender<Result<Prepared<F>, DiskError>>;
 type PreparedReceiver<F> = oneshot::Receiver<Result<Prepared<F>, DiskError>>;
 
-/// How the blocks of a segment are prepared. Both read as zeros.
+/// How the blocks of a segment are prepared. They read as zeros in both cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Blocks {
-    /// Written with zeros: for small writes.
+    /// The blocks are written with zeros, which speeds up small writes.
     Written,
-    /// Only allocated: for large writes.
+    /// The blocks are only allocated, which is sufficient for large writes.
     Allocated,
 }
 
@@ -49,6 +52,7 @@ impl Blocks {
     }
 }
 
+/// Work for the background thread.
 enum Job<F> {
     Prepare(Preparation<F>),
     Remove { id: SegmentId },
@@ -90,9 +94,10 @@ enum Contents<F> {
 /// Submits work to the thread that prepares and removes segments.
 pub(crate) struct Preallocator<W: World> {
     jobs: mpsc::UnboundedSender<Job<File<W>>>,
+    /// Receives the next segment when it is prepared.
     next: PreparedReceiver<File<W>>,
     segment_bytes: u64,
-    /// Resolves when that thread has ended.
+    /// Resolves when the background thread has ended.
     ended: oneshot::Receiver<()>,
 }
 
@@ -140,8 +145,8 @@ impl<W: World> Preallocator<W> {
         let _ = self.ended.await;
     }
 
-    /// Returns the segment `id` with room for at least this many bytes of records, durably under its own name. The next
-    /// segment is prepared with these blocks.
+    /// Returns the segment `id` with room for at least `record_bytes`, after durably giving it its final name. Also
+    /// begins to prepare the segment after it, in the way that `blocks` says.
     pub(crate) async fn take(
         &mut self,
         world: &W,
@@ -152,7 +157,7 @@ impl<W: World> Preallocator<W> {
     ) -> Result<Prepared<File<W>>, DiskError> {
         let needed = RECORDS_START + record_bytes;
         if needed > self.segment_bytes {
-            // Prepare it again under the same name, with the length that this write needs.
+            // The prepared file is too short, so it is prepared again with the length that this write needs.
             self.next = submit(&self.jobs, id, needed, blocks);
         }
         let next = submit(&self.jobs, id.next(), self.segment_bytes, blocks);
@@ -188,13 +193,13 @@ impl<W: World> Preallocator<W> {
 
     /// Drops a durable segment from the page cache.
     pub(crate) fn uncache(&self, id: SegmentId, length: u64) {
-        // This is only a hint.
+        // Dropping a segment from the cache is optional, so it does not matter if the thread has ended.
         let _ = self.jobs.send(Job::Uncache { id, length });
     }
 
     /// Removes a segment that is not needed any more.
     pub(crate) fn remove(&self, id: SegmentId) {
-        // The thread has ended after a failure, which the writer is about to notice.
+        // If this fails, the thread has ended after a failure, which the writer is about to notice.
         let _ = self.jobs.send(Job::Remove { id });
     }
 }

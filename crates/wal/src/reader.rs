@@ -1,4 +1,6 @@
-//! Reads entries from the segments, next to the writer.
+//! Reads entries and parts of entries from the segments, concurrently with the writer.
+//!
+//! The [glossary](crate#glossary) explains *retained*.
 
 use std::sync::Arc;
 
@@ -37,9 +39,9 @@ pub enum ReadError {
 pub struct PartLocation {
     /// The index of the entry.
     pub index: u64,
-    /// The offset in its payload.
+    /// The offset in the entry's payload, in bytes.
     pub offset: u32,
-    /// The length.
+    /// The length in bytes.
     pub length: u32,
 }
 
@@ -88,7 +90,7 @@ pub(crate) async fn run<D: Disk>(
     }
 }
 
-/// Finds an entry with `find`, and opens its segment.
+/// Looks up the entry with index `entry` by calling `find`, and opens its segment.
 async fn locate<D: Disk>(
     shared: &SharedIndex<D>,
     entry: u64,
@@ -245,7 +247,7 @@ pub(crate) fn read_cached<D: Disk>(
         let index = shared.index();
         match index.entry_index.locate(group, wanted.index)? {
             EntryLocation::Entry(location) => (location, index.files.get(location.segment)?),
-            // Retained parts are old, and a table would have to be read first.
+            // Retained parts are old, so they are rarely cached, and their table of parts would have to be read first.
             EntryLocation::Retained(_) => return None,
         }
     };
@@ -258,7 +260,7 @@ pub(crate) fn read_cached<D: Disk>(
 #[derive(Clone, Copy)]
 struct FoundPart {
     part: PartLocation,
-    /// `None` if the record does not have it.
+    /// The offset in the segment. `None` if the record of retained parts does not have this part.
     start: Option<u64>,
 }
 
@@ -274,7 +276,7 @@ impl FoundPart {
     }
 }
 
-/// Reads adjacent parts, or one part that does not exist.
+/// Reads adjacent parts with one call. A part that its record does not have comes alone, and gives an error.
 async fn read_found<F: DiskFile>(
     segment: &Readable<F>,
     location: RecordLocation,
@@ -294,7 +296,7 @@ async fn read_found<F: DiskFile>(
             lengths.map(|length| Ok(bytes.split_to(length))).collect()
         }
         Err(error) if found.len() == 1 => vec![Err(error)],
-        // Perhaps only one of them is damaged.
+        // Perhaps only one of the parts is damaged, so each is read by itself.
         Err(_) => {
             let mut parts = Vec::with_capacity(found.len());
             for one in found.chunks(1) {
@@ -338,13 +340,14 @@ fn payload_start(location: RecordLocation) -> u64 {
 
 /// One of the parts in a record of retained parts.
 struct RetainedPart {
-    /// Its offset in the original entry.
+    /// The offset of the part in the original entry.
     offset: u32,
     length: usize,
-    /// Its offset in the payload of the record.
+    /// The offset of the part in the payload of this record.
     start: u64,
 }
 
+/// Reads the table at the start of a record of retained parts: a 4-byte count, and a row for each part.
 async fn read_kept_table<F: DiskFile>(
     segment: &Readable<F>,
     location: RecordLocation,

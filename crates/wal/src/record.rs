@@ -11,6 +11,8 @@
 //!
 //! All numbers are little-endian. Both checksums start from the segment's [`Seed`], so a stray record from another
 //! segment is never accepted.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use bytes::Bytes;
 
@@ -55,7 +57,7 @@ pub enum Record {
         /// Data about the last purged entry for the caller.
         payload: Bytes,
     },
-    /// A note of a group, for data that must not be lost. The latest one counts.
+    /// A note of a group: a small piece of the caller's data that must not be lost. The latest one counts.
     Note { group: GroupId, payload: Bytes },
     /// Parts of an entry that are still live, copied from a segment that is to be removed, or received from a peer.
     /// They replace everything that the log had of this entry.
@@ -71,9 +73,9 @@ pub enum Record {
 /// A part of an entry's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its offset in the payload.
+    /// The offset in the entry's payload, in bytes.
     pub offset: u32,
-    /// Its content.
+    /// The content of the part.
     pub bytes: Bytes,
 }
 
@@ -98,7 +100,7 @@ pub(crate) struct Seed(pub(crate) u32);
 
 pub(crate) const HEADER_BYTES: usize = 48;
 pub(crate) const ALIGNMENT: usize = 8;
-/// [`encode`] rejects longer payloads, and a longer length is not trusted when it is read.
+/// The maximum size of a payload in bytes. [`encode`] panics on a longer one.
 pub(crate) const PAYLOAD_LIMIT: usize = 1 << 30;
 
 /// The number of a record kind. New numbers are added; a number is never reused.
@@ -142,7 +144,7 @@ pub(crate) fn padded(payload_bytes: usize) -> usize {
 }
 
 impl Stored {
-    /// How often the record is written. Peers have copies of entries, but not of the small records, so those are
+    /// How many copies of the record are written. Peers have the entries too, but not the small records, so those are
     /// written twice: damage in one location must not lose them.
     pub(crate) fn copies(&self) -> usize {
         match self {
@@ -169,7 +171,7 @@ impl Stored {
         }
     }
 
-    /// The size of all its copies.
+    /// The size of all copies of the record in a segment, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         (padded(self.payload_bytes()) * self.copies()) as u64
     }
@@ -201,7 +203,7 @@ fn put_segments(segments: &[SegmentId], into: &mut Vec<u8>) {
     }
 }
 
-/// Appends a payload.
+/// A function that appends the payload of a record to a buffer.
 type PayloadWriter<'r> = &'r dyn Fn(&mut Vec<u8>);
 
 /// The fields of a header that depend on the kind.
@@ -400,7 +402,8 @@ impl Header {
     }
 }
 
-/// Whether these damaged bytes were exactly one record: the length or the checksum in its header fits the rest.
+/// Whether these damaged bytes were exactly one record: the length or the payload checksum in its header fits the rest.
+/// Each possible amount of padding is tried.
 pub(crate) fn is_one_record(bytes: &[u8], seed: Seed) -> bool {
     let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
         return false;
@@ -452,7 +455,7 @@ fn parts_of(payload: &Bytes) -> Option<Vec<Part>> {
     Some(parts)
 }
 
-// Callers stay within the header.
+// The callers of both functions pass offsets that lie within the header.
 fn u32_at(header: &[u8; HEADER_BYTES], at: usize) -> u32 {
     let bytes = &header[at..at + 4];
     let reversed = bytes.iter().rev();

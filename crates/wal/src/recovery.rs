@@ -1,8 +1,14 @@
-//! Recovery: opens a log, replays the entries that are not purged, and prepares the last segment for new records. Only
-//! a torn write at the end is changed, so opening a log twice has the same result as opening it once.
+//! Recovery: opens a log, replays the entries that are not purged, and prepares the last segment for new records.
 //!
-//! Of a segment with purged entries alone, only the message bodies matter, and they are read when they are needed: the
-//! summary of the segment has their locations. So the time to open a log does not grow with the backlog.
+//! Segments are replayed in order. An unreadable batch at the very end, after the end mark, may be a torn write, and is
+//! overwritten with zeros (`write_batch.rs` tells the two apart). Any other unreadable batch is damage, and stays in
+//! place: `recovery/losses.rs` decides what it has cost. No durable record is removed from a segment that is still
+//! needed, so a crash during recovery loses nothing.
+//!
+//! If all entries of a segment are purged, only its message bodies matter, and they are read when they are needed.
+//! Recovery then reads only the segment's summary, which has their locations. So a large backlog hardly delays the start.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 mod losses;
 mod segment_files;
@@ -32,30 +38,30 @@ use crate::write_batch::{self, Tail};
 use losses::Losses;
 use segment_files::{SegmentFiles, SegmentStart};
 
-/// What recovery may do besides reading.
+/// Whether recovery may change files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Everything that is needed to continue the log.
+    /// Recovery repairs and removes files as needed to continue the log.
     ReadWrite,
-    /// Nothing. The whole log is read, even if there are summaries.
+    /// Recovery changes nothing, and reads every segment in full, even if it has a summary.
     ReadOnly,
 }
 
-/// The position from which the writer continues.
+/// The state of the log after recovery, from which the writer continues.
 pub(crate) struct Position<F> {
     pub(crate) sealed: Vec<Sealed>,
-    /// `None` if the directory is empty.
+    /// The last segment. `None` if the log has none yet.
     pub(crate) current: Option<Current<F>>,
     /// Whether the end of the current segment is missing, so that it must not be continued.
     pub(crate) is_truncated: bool,
-    /// How far the segment before the current one was written.
+    /// The offset at which the last batch of the previous segment ends.
     pub(crate) previous_end: u64,
     pub(crate) entry_index: EntryIndex,
-    /// Encoded summaries that were missing.
+    /// Encoded summaries for the segments that lacked one. The writer stores them.
     pub(crate) summaries: Vec<(SegmentId, Vec<u8>)>,
     /// The sequence number of the latest end mark; 0 if there is none.
     pub(crate) mark_sequence: u64,
-    /// This and the following fields are for the next [mark](crate::end_mark::EndMark).
+    /// The checksum of the last batch. This and the following fields are for the next [mark](crate::end_mark::EndMark).
     pub(crate) last_write: u32,
     pub(crate) unknown_losses: Vec<MarkedSegment>,
     pub(crate) known_damage: Vec<(SegmentId, u64)>,
@@ -63,7 +69,7 @@ pub(crate) struct Position<F> {
 
 type File<W> = <<W as World>::Disk as Disk>::File;
 
-/// Reads the log.
+/// Reads the log. Returns the state of each group, and the position from which the writer continues.
 pub(crate) async fn recover<W: World>(
     world: &W,
     options: &Options,
@@ -132,7 +138,7 @@ pub(crate) async fn recover<W: World>(
     Ok((recovered, position))
 }
 
-/// What is logged for each damaged write when a log is opened.
+/// The message that is logged for each damaged write when a log is opened.
 pub const DAMAGE_FOUND: &str = "a write that was durable is damaged";
 
 fn log_damage(directory: &Path, recovered: &Recovered) {
@@ -149,7 +155,8 @@ fn log_damage(directory: &Path, recovered: &Recovered) {
     }
 }
 
-/// Whether a lost end of the log is noticed. That would also hide the other bugs that lose writes.
+/// Whether recovery checks for a lost end of the log. This is always true, except with injected bugs that lose writes:
+/// the check would hide their effect.
 fn checks_end() -> bool {
     let bugs = [
         Bug::LostEndUnnoticed,
@@ -161,14 +168,14 @@ fn checks_end() -> bool {
     !bugs.into_iter().any(is_injected)
 }
 
-/// Whether all entries of a segment are purged.
+/// Whether all entries in a segment's summary are purged. `purged` has the last purged index of each group.
 fn is_purged(summary: &Summary, purged: &BTreeMap<GroupId, u64>) -> bool {
     let mut groups = summary.groups.iter();
     groups.all(|(id, group)| purged.get(id) >= Some(&group.last_index))
 }
 
 impl<F> Position<F> {
-    /// The same for a segment that was read.
+    /// Whether all entries that the index has for a segment are purged.
     fn is_purged(&self, segment: SegmentId, purged: &BTreeMap<GroupId, u64>) -> bool {
         let last_indexes = self.entry_index.last_indexes(segment).into_iter().flatten();
         last_indexes
@@ -197,7 +204,7 @@ struct LastWrite<'b> {
 }
 
 impl<W: World> Recovery<'_, W> {
-    /// Reads the start of each segment. If the newest one is missing, an empty one takes its place.
+    /// Reads the header and the opening of each segment. If the newest segment is missing, an empty one takes its place.
     async fn read_starts(&self, ids: Vec<SegmentId>) -> Result<VecDeque<SegmentStart>, OpenError> {
         let marked = self.losses.marked_header();
         // After a crash between the start of a segment and its mark, the mark has no copy of its header.
@@ -212,7 +219,8 @@ impl<W: World> Recovery<'_, W> {
         }
         let missing = match (marked, segments.back()) {
             (Some(marked), last) if Some(marked.id) > last.map(SegmentStart::id) => Some(marked),
-            // A segment gets its summary only when the next one exists.
+            // A segment gets its summary only when the next one exists. So if the last one has a summary, its successor
+            // is lost.
             (None, Some(last)) if checks_end() && self.files.summary(last).await.is_some() => {
                 Some(SegmentHeader::new(last.id().next(), self.world.random()))
             }
@@ -224,7 +232,7 @@ impl<W: World> Recovery<'_, W> {
         Ok(segments)
     }
 
-    /// Adds a segment, whose records follow.
+    /// Adds a segment to the index before its records are replayed.
     fn begin(&mut self, segment: &SegmentStart) {
         if let Some(opening) = &segment.opening {
             self.expected = opening.segments.iter().copied().collect();
@@ -234,7 +242,8 @@ impl<W: World> Recovery<'_, W> {
         self.position.entry_index.add_segment(segment.id(), seed);
     }
 
-    /// Replays a full segment, or only its summary if all its entries are among the `skipped` ones.
+    /// Replays a full segment, or only its summary if all its entries are purged. `skipped` has the last purged index of
+    /// each group, and is `None` if the segment must be read in any case.
     async fn take_sealed(
         &mut self,
         segment: &SegmentStart,
@@ -279,7 +288,8 @@ impl<W: World> Recovery<'_, W> {
         Ok(())
     }
 
-    /// Replays the last segment, which will be continued. Without a mark, it should have `usual_length`.
+    /// Replays the last segment, which will be continued. If no end mark states its length, that should be
+    /// `usual_length`.
     async fn take_last(
         &mut self,
         segment: &SegmentStart,
@@ -334,7 +344,7 @@ impl<W: World> Recovery<'_, W> {
         Ok(())
     }
 
-    /// Reports the damage of a segment that should have this length, and replays its writes.
+    /// Reports the damage of a segment whose file should have `length` bytes, and replays its writes.
     fn replay(&mut self, segment: &SegmentStart, length: u64, contents: Contents) {
         let (id, header) = (segment.id(), segment.header);
         for &offset in contents.damaged.iter().filter(|it| **it < segment.bytes()) {
@@ -422,7 +432,7 @@ impl<W: World> Recovery<'_, W> {
         Ok(())
     }
 
-    /// Works out what each group has and lacks.
+    /// Completes the result: removes truncated entries, and finds the first gap in the log of each group.
     fn finish(mut self) -> (Recovered, Position<File<W>>) {
         let entry_index = &mut self.position.entry_index;
         for (group, log) in &mut self.recovered.groups {
@@ -459,7 +469,7 @@ impl<W: World> Recovery<'_, W> {
     }
 }
 
-/// Whether the place of the next write exists, and nothing was written from there on.
+/// Whether the file has room for a record header after `end`, and only zeros from there on.
 fn ends_with_unused_space(segment: &Bytes, end: usize) -> bool {
     let rest = segment.get(end..).unwrap_or_default();
     rest.len() >= HEADER_BYTES && rest.iter().all(|byte| *byte == 0)

@@ -1,4 +1,11 @@
-//! Replays records to the state of each group's log: the result of a recovery.
+//! Rebuilds the state of each group's log from its records, which is the result of a recovery.
+//!
+//! Two lists are kept for each group: the entries that could be read, and the entries that the log should have. The
+//! second also learns from the end mark and from the heads of damaged batches. A readable entry that is not in the second
+//! list was truncated by a lost record, and is dropped. An entry that is only in the second list is lost. The group gets
+//! its entries up to the first gap, and the id of the last entry that it should have.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *end mark*, *live* and *purge*.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,7 +17,7 @@ use crate::entry_ids::{EntryId, EntryIds};
 use crate::record::{GroupId, Record};
 use crate::write_batch::LastEntry;
 
-/// What the log had when it was opened.
+/// The content of the log when it was opened.
 #[derive(Debug, Default)]
 pub struct Recovered {
     /// The logs by group. A group without any record is missing.
@@ -34,8 +41,8 @@ pub struct RecoveredGroup {
     pub purged: Option<(u64, Bytes)>,
     /// The entries that are neither purged nor truncated, without gaps.
     pub entries: VecDeque<EntryId>,
-    /// The last entry that this log ever had, if it is not the last of `entries`. The entries between are damaged. They
-    /// were durable, so they may have been acknowledged.
+    /// The last entry that this log should have, if that is not the last of `entries`. Some of the entries up to it are
+    /// damaged. They were durable, so they may have been acknowledged.
     pub lost: Option<EntryId>,
     /// The intact entries after the first damaged one. They can be read until an earlier entry is appended.
     pub after_gap: VecDeque<EntryId>,
@@ -43,7 +50,7 @@ pub struct RecoveredGroup {
     pub is_vote_restored: bool,
     /// The entries that the log should have.
     ids: EntryIds,
-    /// Whether records are lost since the last entry, which may have replaced it.
+    /// Whether unknown records were lost after the last entry. One of them may have replaced that entry.
     is_last_in_doubt: bool,
 }
 
@@ -63,7 +70,8 @@ impl RecoveredGroup {
             Record::Entry { term, index, .. } => {
                 self.truncate_from(*index);
                 let (term, index) = (*term, *index);
-                // The same term proves that both entries are from one log.
+                // After lost records, the previous entry may have been replaced unnoticed. It is trusted only if this
+                // entry has the same term, which proves that both are from one leader's log.
                 if std::mem::take(&mut self.is_last_in_doubt)
                     && let Some(last) = self.ids.last()
                     && last.term != term
@@ -77,7 +85,7 @@ impl RecoveredGroup {
             Record::Vote { payload, .. } => {
                 self.vote = Some(payload.clone());
                 self.is_vote_restored = false;
-                // This election explains another term in the next entry.
+                // A vote shows an election, which explains why the next entry has another term.
                 self.is_last_in_doubt = false;
             }
             Record::Note { payload, .. } => self.note = Some(payload.clone()),
@@ -98,7 +106,7 @@ impl RecoveredGroup {
         }
     }
 
-    /// Whether this is known to be an entry of the log, readable or not.
+    /// Whether the log is known to have had this entry, whether or not it can be read.
     pub fn should_have(&self, entry: EntryId) -> bool {
         self.ids.contains(entry)
     }
@@ -113,23 +121,23 @@ impl RecoveredGroup {
         self.find_gap();
     }
 
-    /// The last entry that the log should have, even if it is purged.
+    /// The index of the last entry that the log should have, even if it is purged.
     pub(crate) fn last_index(&self) -> Option<u64> {
         let purged = self.purged.as_ref().map(|(index, _)| *index);
         self.ids.last().map(|last| last.index).or(purged)
     }
 
-    /// Records the last entry of a damaged batch.
+    /// Records that the log should have this entry, which the head of a damaged batch names.
     pub(crate) fn note_last_entry(&mut self, LastEntry { term, index, .. }: LastEntry) {
         self.ids.push(EntryId { term, index });
     }
 
-    /// Records that unknown records are lost here.
+    /// Records that records of unknown content are lost at this point of the replay.
     pub(crate) fn doubt_last_entry(&mut self) {
         self.is_last_in_doubt = true;
     }
 
-    /// Takes over the state from the end mark, at the position of that mark.
+    /// Takes over the group's state from the end mark. Called when the replay has reached the position of the mark.
     pub(crate) fn apply_mark(&mut self, group: GroupId, marked: MarkedGroup) {
         let is_vote_lost = self.vote != marked.vote;
         marked

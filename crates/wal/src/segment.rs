@@ -2,6 +2,8 @@
 //!
 //! A segment starts with a block that has its id and a salt, twice. Batches follow without gaps, and after the last one
 //! there are zeros.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *seed* and *summary*.
 
 use std::ops::Range;
 
@@ -58,7 +60,8 @@ const HEADER_BYTES: usize = 32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
     pub(crate) id: SegmentId,
-    /// Random, so that no message can contain something that looks like a record.
+    /// A random number from which the checksums start, so that no message body can contain something that passes as a
+    /// record.
     salt: u64,
 }
 
@@ -66,7 +69,7 @@ pub(crate) struct SegmentHeader {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeaderError {
     NotASegment,
-    /// Another version of zonemq wrote it.
+    /// The header has this format version, which this release does not know.
     Version(u32),
 }
 
@@ -82,7 +85,7 @@ impl SegmentHeader {
         SegmentHeader { id, salt }
     }
 
-    /// Takes the place of a header that is lost. No record is written to such a segment.
+    /// A header for a segment whose own header is lost. No record is written to such a segment.
     pub(crate) fn placeholder(id: SegmentId) -> Self {
         SegmentHeader { id, salt: 0 }
     }
@@ -91,12 +94,13 @@ impl SegmentHeader {
         *self == Self::placeholder(self.id)
     }
 
-    /// Whether this is the header of a file, or the placeholder for it.
+    /// Whether this header describes the file that has the header `file`: it is equal to that, or a placeholder with its
+    /// id.
     pub(crate) fn stands_for(&self, file: SegmentHeader) -> bool {
         *self == file || *self == Self::placeholder(file.id)
     }
 
-    /// Random, so it identifies the file.
+    /// The random salt, which also identifies the file.
     pub(crate) fn salt(&self) -> u64 {
         self.salt
     }
@@ -106,7 +110,7 @@ impl SegmentHeader {
         Seed(crc32c::crc32c_append(seed, &self.salt.to_le_bytes()))
     }
 
-    /// Encodes the block up to its last byte that is not zero.
+    /// Encodes the first block of a segment up to the end of the second copy of the header. The rest of it is zeros.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut block = self.encode_once();
         block.resize(SECOND_COPY, 0);
@@ -114,6 +118,7 @@ impl SegmentHeader {
         block
     }
 
+    /// Encodes one copy: magic (8 bytes), version (4), id (8), salt (8), and a CRC32C of these (4).
     fn encode_once(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES);
         bytes.extend(MAGIC);
@@ -175,7 +180,7 @@ pub(crate) fn header_copies() -> impl Iterator<Item = Range<usize>> {
     [0, SECOND_COPY].into_iter().map(|at| at..at + HEADER_BYTES)
 }
 
-/// The offset of the first batch, as an offset in memory.
+/// [`RECORDS_START`] as a `usize`.
 pub(crate) fn records_start() -> usize {
     usize::try_from(RECORDS_START).unwrap_or(usize::MAX)
 }

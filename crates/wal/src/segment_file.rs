@@ -1,4 +1,6 @@
-//! The files of segments: the current one, full ones and prepared ones.
+//! A segment file in each stage of its life: prepared, current and full.
+//!
+//! The [glossary](crate#glossary) explains *batch*.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +11,7 @@ use zonemq_world::DiskFile;
 use crate::open_files::Readable;
 use crate::segment::{SegmentHeader, SegmentId};
 
-/// How many zeros are written at once.
+/// The number of zero bytes that are written with one call.
 pub(crate) const ZEROS: usize = 1 << 20;
 
 /// A full segment.
@@ -67,7 +69,7 @@ impl<F> From<Prepared<F>> for Current<F> {
     }
 }
 
-/// Whether a file is left over from an earlier process, and useless.
+/// Whether a file is a segment that an earlier process did not finish preparing.
 pub(crate) fn is_leftover(name: &str) -> bool {
     let extension = Path::new(name).extension();
     extension.is_some_and(|extension| extension == "unfinished")

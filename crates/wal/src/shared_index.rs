@@ -19,7 +19,7 @@ pub(crate) struct SharedIndex<D: Disk> {
     index: RwLock<Index<D::File>>,
 }
 
-/// Everything behind one lock, so that a read takes it only once.
+/// The index and the open files, behind one lock so that a read takes it only once.
 pub(crate) struct Index<F> {
     pub(crate) entry_index: EntryIndex,
     pub(crate) files: OpenFiles<F>,
@@ -32,7 +32,7 @@ impl<D: Disk> std::fmt::Debug for SharedIndex<D> {
 }
 
 impl<D: Disk> SharedIndex<D> {
-    /// Creates the index of a directory. At most this many full segments are kept open.
+    /// Creates the index of a directory. At most `open_segments` full segments are kept open.
     pub(crate) fn new(
         disk: &D,
         directory: PathBuf,
@@ -93,7 +93,7 @@ impl<D: Disk> SharedIndex<D> {
     pub(crate) async fn missing(&self) -> Option<PathBuf> {
         let (id, written) = self.index().files.written()?;
         let path = self.directory.join(id.file_name());
-        // If this cannot be determined, assume that the file is there.
+        // If the check itself fails, the file is assumed to be there.
         if self.disk.is_at(&path, &written.file).await.unwrap_or(true) {
             return None;
         }

@@ -1,4 +1,6 @@
 //! Statistics of the log, for metrics.
+//!
+//! The [glossary](crate#glossary) explains *batch* and *note*.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,15 +15,15 @@ pub struct Stats {
     written_bytes: AtomicU64,
     written_entries: AtomicU64,
     sync_nanos: AtomicU64,
-    /// Indexed by [`bucket_of`].
+    /// A histogram of the sync times, indexed by [`bucket_of`].
     syncs: [AtomicU64; BUCKETS],
     lacks_space: AtomicBool,
-    /// The latest segment that was preallocated, or for which this has failed.
+    /// The id of the latest segment whose preallocation was attempted, successfully or not.
     attempted: watch::Sender<u64>,
 }
 
-/// The first bucket ends at 16 microseconds, and each further one at twice the previous bound. The last bucket has no
-/// upper bound; the one before it ends at about 4 seconds.
+/// The number of buckets in the histogram of sync times. The first ends at 16 microseconds, and each further one at twice
+/// the previous bound. The last has no upper bound, and the one before it ends at about 4 seconds.
 const BUCKETS: usize = 20;
 const FIRST_BUCKET_NANOS: u64 = 16_000;
 
@@ -76,7 +78,7 @@ impl Stats {
         self.lacks_space.load(Ordering::Relaxed)
     }
 
-    /// The bytes of records, including their headers.
+    /// The number of bytes that were written in batches, including headers.
     pub fn written_bytes(&self) -> u64 {
         self.written_bytes.load(Ordering::Relaxed)
     }

@@ -3,11 +3,13 @@
 //!
 //! ```text
 //! magic | version | salt of the segment | its length | end of its last write | bytes of payloads
-//!       | groups, each: id, last index, runs of entries, kept entries | CRC32C
+//!       | groups, each: id, last index, runs of entries, retained parts | CRC32C
 //! ```
 //!
 //! A summary is optional. It is written in the background when its segment is full. If it is missing, damaged or
 //! belongs to another file, the segment itself is read.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *retained*, *seed* and *summary*.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +20,7 @@ use crate::segment::SegmentHeader;
 const MAGIC: &[u8; 8] = b"ZONEMQSU";
 const VERSION: u32 = 1;
 
-/// The content of a full segment.
+/// The summary of a full segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     /// The length of the file in bytes.

@@ -4,10 +4,15 @@
 //! | head: bytes of the write; last entry of each group; checksum of each sector | records | trailer |
 //! ```
 //!
-//! A batch counts as a whole or not at all. At the end of the log, a torn write must be distinguished from damage to a
-//! batch that was durable. The file was full of zeros before. So if a crash has kept back a sector, that sector is
-//! still zero, and if the write ended early, the trailer is missing. In a damaged batch no sector is missing, but one
-//! has wrong data.
+//! A batch counts as a whole or not at all. At the end of the log, recovery must distinguish a *torn write*, which was
+//! never acknowledged and can be dropped, from *damage* to a batch that was durable, which must be reported.
+//!
+//! The file was full of zeros before the write. So if a crash has kept a sector from the disk, that sector is still zero,
+//! although the head has the checksum of other data for it. If the write ended early, the trailer is missing. In a
+//! damaged batch no sector is missing, but one has wrong data. Also, a batch is written only when the previous one is
+//! durable, so a batch that has a successor, or that the end mark covers, is never torn.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *end mark* and *seed*.
 
 use std::iter::successors;
 use std::ops::Range;
@@ -19,11 +24,13 @@ use crate::record::{
     self, ALIGNMENT, Fields, GroupId, HEADER_BYTES, Header, Kind, Record, Seed, Stored,
 };
 
-/// A disk writes a sector completely, not at all, or only its first bytes.
+/// The size of a disk sector. After a crash, a sector is assumed to be written completely, not at all, or only in its
+/// first bytes.
 pub(crate) const SECTOR_BYTES: usize = 512;
 /// The trailer of a batch. None of its bytes is zero.
 const END: [u8; 8] = *b"\xe7zq-end\xe7";
 pub(crate) const END_BYTES: usize = END.len();
+/// The encoded size of a [`LastEntry`]: group, term and index.
 const LAST_ENTRY_BYTES: usize = 4 + 8 + 8;
 
 /// The last entry of a group after a batch, which shows whether entries are missing.
@@ -59,8 +66,10 @@ pub(crate) fn encode(
     let checksums = sectors(start + head_bytes..start + bytes.len())
         .map(|sector| crc32c::crc32c(&bytes[sector.start - start..sector.end - start]));
     let mut checksums: Vec<u32> = checksums.collect();
-    // Not zero, so that written data never looks like an unwritten sector.
+    // Spare checksums are not zero, so that a written sector of the head never looks like an unwritten one.
     checksums.resize(sectors_count, u32::MAX);
+    // The head reuses two fields of a record header: `term` is the length of the batch, and `index` the number of last
+    // entries.
     let fields = Fields {
         kind: Kind::Write,
         group: GroupId(0),
@@ -91,12 +100,12 @@ pub(crate) fn encoded_bytes(stored: &[Stored], last_entries: usize, start: usize
 
 fn body_bytes(stored: &[Stored]) -> usize {
     let records: u64 = stored.iter().map(Stored::bytes).sum();
-    // Encoded data fits into memory.
+    // The records are in memory, so their size fits into a `usize`.
     usize::try_from(records).unwrap_or(usize::MAX) + END.len()
 }
 
-/// The size of the head, and the number of sectors that it has checksums for. A longer head moves the records, which
-/// may then touch another sector.
+/// The size of the head in bytes, and the number of sector checksums in it. More checksums make the head longer, which
+/// moves the records, which may then touch another sector. So this repeats until the number is sufficient.
 fn head_size(stored: &[Stored], last_entries: usize, start: usize) -> (usize, usize) {
     let body = body_bytes(stored);
     let mut count = 0;
@@ -122,17 +131,18 @@ fn sectors(region: Range<usize>) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// What is known about the end of a segment.
+/// What the reader knows about the end of a segment, which decides whether an unreadable batch can be a torn write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tail {
-    /// The last batch may be torn by a crash, unless it begins before this offset from the end mark.
+    /// This is the last segment, so its last batch may be torn by a crash. Batches that begin before `marked`, the
+    /// position of the end mark, were durable.
     MayBeTorn { marked: usize },
-    /// Everything was durable before the next segment was started, which may have recorded the end.
+    /// A later segment exists, so all batches were durable. `end` is where they end, if that was recorded.
     Durable { end: Option<usize> },
 }
 
 impl Tail {
-    /// Nothing is known.
+    /// The last segment, without an end mark in it.
     pub(crate) const UNMARKED: Tail = Tail::MayBeTorn { marked: 0 };
 }
 
@@ -140,7 +150,8 @@ impl Tail {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
     Intact,
-    /// The rest shows what is missing: small records have a second copy, and the head names the last entries.
+    /// Exactly one record is unreadable, and the rest shows what is missing: small records have a second copy, and the
+    /// head names the last entries.
     OneRecordLost,
     /// Anything may be missing, including further batches.
     RecordsLost,
@@ -152,7 +163,7 @@ pub(crate) struct WriteBatch {
     /// The position of the next batch.
     pub(crate) end: usize,
     pub(crate) condition: Condition,
-    /// See [`checksum_at`].
+    /// The checksum that identifies the batch. See [`checksum_at`].
     pub(crate) checksum: u32,
     last_entries: Vec<LastEntry>,
     /// The records with the offsets of their headers, including both copies of records that are written twice.
@@ -173,16 +184,20 @@ impl WriteBatch {
     }
 }
 
-/// The checksum with which the batch at `start` begins. It depends on all of the batch.
+/// The checksum of the head of the batch at `start`. The head has the checksums of all sectors, so this identifies the
+/// whole batch.
 pub(crate) fn checksum_at(bytes: &[u8], start: usize) -> u32 {
     let checksum = bytes.get(start..).and_then(<[u8]>::first_chunk);
     checksum.map_or(0, |checksum| u32::from_le_bytes(*checksum))
 }
 
+/// The decoded head of a batch.
 struct Head {
+    /// The size of the head itself.
     bytes: usize,
+    /// The offset in the segment at which the batch ends.
     end: usize,
-    /// `None` if this part is damaged.
+    /// The last entry of each group, and the checksum of each sector. `None` if the payload of the head is damaged.
     table: Option<(Vec<LastEntry>, Vec<u32>)>,
 }
 
@@ -297,6 +312,7 @@ fn condition_of(bytes: &Bytes, batch: Range<usize>, seed: Seed) -> Condition {
             .unwrap_or(offset)
     };
     let trailer = batch.end.saturating_sub(END_BYTES);
+    // The unreadable part lies between the records that can be read from the start and the next readable record.
     let from = after_records(batch.start);
     let mut offsets = (from..trailer.min(bytes.len())).step_by(ALIGNMENT);
     let until = offsets
@@ -362,7 +378,8 @@ fn readable_records(bytes: &Bytes, start: usize, end: usize, seed: Seed) -> Vec<
     records
 }
 
-/// Returns the start of a later batch. It can exist only if this one was durable.
+/// Returns the start of the next readable head after `start`. A later batch exists only if the one at `start` was
+/// durable.
 fn later_write(bytes: &Bytes, start: usize, seed: Seed) -> Option<usize> {
     (start + ALIGNMENT..bytes.len())
         .step_by(ALIGNMENT)
@@ -388,7 +405,8 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
         if sectors(header).any(is_kept_back) {
             return true;
         }
-        // Either the whole header was written, or the write was torn within it.
+        // No sector of the header is missing. The write was torn within the header, unless the written bytes end with a
+        // trailer.
         let written = bytes[start..].iter().rposition(|byte| *byte != 0);
         let end = start + written.map_or(0, |last| last + 1);
         return end < start + END.len() || bytes[end - END.len()..end] != END;
@@ -410,6 +428,7 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
         })
 }
 
+/// The aligned offset after the last byte that is not zero, from `start` on.
 fn end_of_what_is_there(bytes: &[u8], start: usize) -> usize {
     let rest = bytes.get(start..).unwrap_or_default();
     let last = rest.iter().rposition(|byte| *byte != 0);

@@ -1,7 +1,11 @@
-//! The queue of records that wait to be written.
+//! Group commit: the queue of records that wait to be written.
 //!
-//! The log's own thread writes them. Callers continue at once, and while the thread waits for the disk, more records
-//! arrive for the next batch.
+//! A sync takes about as long for many records as for one. So callers only queue their records and continue. The log's
+//! thread takes all that are waiting, up to about 2 MiB, and writes them as one batch with one sync. Meanwhile more
+//! records arrive for the next batch, so batches grow with the load, without any timer. Completions are called in the
+//! order of the appends, and report success only after the sync. After a failure, all later appends fail too.
+//!
+//! The [glossary](crate#glossary) explains *batch*, *live* and *retire*.
 
 use std::path::PathBuf;
 
@@ -13,19 +17,21 @@ use crate::live_data::LiveData;
 use crate::record::{GroupId, Stored};
 use crate::writer::Writer;
 
-/// A batch takes no more records above this size, so that the first ones do not wait for the last. A single append is
-/// never split.
+/// A batch takes no more appends once it has this size, so that its first records do not wait long for the last. A single
+/// append is never split.
 const WRITE_BYTES: u64 = 2 << 20;
 
 /// Called once, when the records of an append are durable or have failed. Runs on the log's thread, and must not
 /// block.
 pub type Completion = Box<dyn FnOnce(Result<(), WalFailed>) + Send>;
 
+/// A request to the log's thread.
 pub(crate) enum Message {
     Append {
         records: Vec<Stored>,
         done: Completion,
     },
+    /// A group's report of its live data. See [`crate::Wal::retire`].
     Live {
         group: GroupId,
         live: LiveData,
@@ -156,7 +162,7 @@ async fn refuse_all(mut messages: mpsc::UnboundedReceiver<Message>, failure: &Wa
             Message::Append { done, .. } | Message::ClearUnknownLoss(done) => {
                 done(Err(failure.clone()));
             }
-            // This is computed again when the log is opened.
+            // Nobody waits for these. Live data is reported again after the log is opened.
             Message::Live { .. } | Message::Removed(_) => {}
             // Dropping the sender tells the caller that the log is closed.
             Message::Close { done } => drop(done),

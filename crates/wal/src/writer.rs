@@ -1,5 +1,7 @@
 //! Writes batches to the current segment, makes each durable with one fdatasync, and adds them to the index. Also
 //! starts and retires segments.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,12 +30,11 @@ use crate::shared_index::SharedIndex;
 use crate::stats::Stats;
 use crate::write_batch;
 
-/// The buffer of a larger batch, which is rare, is freed.
+/// The largest write buffer that is kept for the next batch. A larger one, which is rare, is freed.
 const BUFFER_BYTES: usize = 4 << 20;
-/// How many full segments stay in the page cache: half a GiB with segments of 16 MiB. Writing to recently freed memory
-/// is faster than to unused memory, up to 1.5 times on a virtual machine that requests each page from its host. And
-/// with three nodes on one machine, the others need memory as well. A client that reads older messages brings their
-/// segments back into the cache.
+/// The number of full segments that stay in the page cache: half a GiB with segments of 16 MiB. Older ones are dropped,
+/// because writing to recently freed memory is faster than to unused memory (up to 1.5 times on a virtual machine), and
+/// because other nodes on the same machine need memory as well. Reading a segment brings it back into the cache.
 const CACHED_SEGMENTS: usize = 32;
 
 /// The pause before another attempt if the disk is full.
@@ -51,9 +52,9 @@ pub(crate) struct Writer<W: World> {
     writes: u64,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
-    /// The newest damaged segment. It gets no summary, which would lack entries of a file that is put back.
+    /// The newest damaged segment. It gets no summary, which would lack entries if an operator put the intact file back.
     damaged: Option<SegmentId>,
-    /// The groups that have lost entries, and have not continued since. Damaged segments stay for them.
+    /// The groups that have lost entries, and have not appended or truncated since. Damaged segments are kept for them.
     unrepaired: BTreeSet<GroupId>,
     marker: Marker,
     marking: Marking,
@@ -73,7 +74,8 @@ impl<W: World> Writer<W> {
         let (recovered, position) = recovery::recover(&world, &options, Access::ReadWrite).await?;
         let directory = options.directory;
         let first_new = match &position.current {
-            // The opening of a direct successor would state where the truncated segment ended, which is unknown.
+            // An id is skipped, because the opening of a direct successor would state where the truncated segment ended,
+            // which is unknown.
             Some(current) if position.is_truncated => current.id().next().next(),
             Some(current) => current.id().next(),
             None => SegmentId(1),
@@ -152,7 +154,7 @@ impl<W: World> Writer<W> {
         Ok((writer, shared, recovered))
     }
 
-    /// Prepares the recovered log for appends, and marks its end. `first_new` is being preallocated.
+    /// Prepares the recovered log for appends, and writes the end mark. The segment `first_new` is being preallocated.
     async fn resume(
         &mut self,
         recovered: &Recovered,
@@ -161,10 +163,10 @@ impl<W: World> Writer<W> {
         first_new: SegmentId,
     ) -> Result<(), DiskError> {
         if recovered.has_unknown_loss {
-            // The next write may hide the evidence.
+            // The loss must be in the end mark first, because the next write may hide its evidence.
             self.marker.flush().await?;
         }
-        // A file that is never written again can be replaced by an intact copy.
+        // A damaged segment is not continued, so that an operator can still replace its file by an intact copy.
         let is_damaged = self.damaged == Some(self.current.id());
         if is_truncated || (is_damaged && self.stats.has_room_for(first_new).await) {
             self.begin_segment(first_new, &[]).await?;
@@ -174,14 +176,14 @@ impl<W: World> Writer<W> {
         } else if recovered.damage.iter().any(|damage| !damage.is_known)
             || recovered.groups.values().any(|log| log.is_vote_restored)
         {
-            // The mark may have the only copy of some of them.
+            // The end mark may have the only copy of some votes, notes and purges, so they are written again.
             self.write(&self.small_records()).await?;
         }
         self.mark_if_space().await
     }
 
-    /// Makes records durable, and removes segments without live data. After an error the log must not be written any
-    /// more.
+    /// Makes records durable, and then removes the segments that the reports in `live` show to be garbage. After an error
+    /// the log must not be written any more.
     pub(crate) async fn work(
         &mut self,
         records: &[Stored],
@@ -278,7 +280,7 @@ impl<W: World> Writer<W> {
         self.sealed.push(full.seal());
         self.uncache_old();
         self.write_out(&opening).await?;
-        // Only the mark shows that the newest segment exists.
+        // Without a new end mark, recovery could not notice if the file of this segment vanished.
         self.mark_if_space().await
     }
 
@@ -302,8 +304,8 @@ impl<W: World> Writer<W> {
         }
     }
 
-    /// The first records of a segment: the end of the previous segment, the list of all segments, and the small records
-    /// that might be lost with earlier segments.
+    /// The first records of a segment: the end of the previous segment, the list of all segments, and the latest votes,
+    /// notes and purges, which would otherwise be lost when earlier segments are removed.
     fn opening(&self, id: SegmentId, previous_end: u64) -> Vec<Stored> {
         let mut segments: Vec<SegmentId> = self.sealed.iter().map(|sealed| sealed.id).collect();
         if self.current.id() != id {
@@ -381,9 +383,9 @@ impl<W: World> Writer<W> {
         Ok(clock.elapsed().saturating_sub(written))
     }
 
-    /// Replaces the current segment by a copy, as soon as there is space for one. Overwriting preallocated blocks needs
-    /// no space, except on some file systems. Everything before the end is durable, and the old file is not written
-    /// again after the failure.
+    /// Replaces the current segment by a copy of its durable part, as soon as there is space for one. This is needed on
+    /// copy-on-write file systems, where even overwriting preallocated blocks can fail for lack of space. The old file is
+    /// not written again after such a failure.
     async fn go_on_with_a_copy(&mut self, refusal: &io::Error) -> Result<(), DiskError> {
         let segment = self.current.id();
         tracing::warn!(segment = segment.0, %refusal, "the disk is full: waiting for space to write the log");
@@ -398,6 +400,7 @@ impl<W: World> Writer<W> {
         Ok(())
     }
 
+    /// Adds durable records to the index and the statistics.
     fn note(&mut self, stored: &[Stored], offsets: &[usize]) {
         for record in records_of(stored) {
             if let Record::Entry { group, .. } | Record::TruncateAfter { group, .. } = record {
@@ -416,8 +419,8 @@ impl<W: World> Writer<W> {
         }
     }
 
-    /// Removes segments without live data. A record that retires them is made durable first, because otherwise a
-    /// missing segment means damage.
+    /// Removes segments without live data. A record that retires them is made durable first, because otherwise recovery
+    /// would take a missing segment for damage.
     async fn retire_dead(&mut self) -> Result<(), DiskError> {
         let mark = self.marker.read(Clone::clone);
         let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);

@@ -1,4 +1,10 @@
-//! The two files of the end mark. They are written in turn, so a torn write leaves the previous mark.
+//! Reads and writes the two files of the end mark.
+//!
+//! The files are overwritten alternately (double buffering), and each mark has a sequence number and a checksum. The
+//! valid mark with the higher number counts. The file with the latest durable mark is never written, so a torn write
+//! leaves the previous mark.
+//!
+//! The [glossary](crate#glossary) explains *end mark*.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,9 +17,9 @@ use crate::segment_file::fill_with_zeros;
 
 /// The names of the files with the end mark, in the directory of the log.
 pub const END_MARK_FILES: [&str; 2] = ["end-mark-0", "end-mark-1"];
-/// Each file is preallocated, so that it can be written on a full disk. A group needs about 100 bytes.
+/// The preallocated size of each file, so that it can be written on a full disk. A group needs about 100 bytes.
 const RESERVED_BYTES: u64 = 16 << 10;
-/// No more is read of a file, whatever its length is.
+/// The maximum number of bytes that are read of a file, whatever its length is.
 const MAX_BYTES: usize = 16 << 20;
 
 /// Reads the latest valid mark, and its sequence number.
@@ -42,13 +48,13 @@ pub(crate) async fn load(
     Ok(marks.into_iter().max_by_key(|(sequence, _)| *sequence))
 }
 
-/// Writes marks.
+/// Writes marks to the two files alternately.
 pub(crate) struct MarkFiles<D: Disk> {
     disk: D,
     directory: PathBuf,
     /// The sequence number of the latest durable mark.
     sequence: u64,
-    /// `None` before the first write, and after a failed one.
+    /// The open files. `None` before the first write, and after a failed one.
     open: Option<[D::File; 2]>,
 }
 

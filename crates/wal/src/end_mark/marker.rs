@@ -1,4 +1,10 @@
 //! The thread that writes the end mark, so that appends need not wait for a second sync.
+//!
+//! The log's writer updates the mark in memory after each durable batch. This thread writes the latest value at most
+//! every 50 ms, or at once if the writer asks for a flush. The mark on disk may therefore lag behind the log, but is
+//! never ahead of it.
+//!
+//! The [glossary](crate#glossary) explains *batch* and *end mark*.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,14 +18,15 @@ use super::EndMark;
 use super::files::MarkFiles;
 use crate::error::DiskError;
 
-/// The time between two marks while the log grows. It leaves half of the promised 100 ms for the mark's own sync.
+/// The time between two marks while the log grows. [`Marking::Background`](crate::Marking::Background) promises 100 ms,
+/// and this leaves half of that for the mark's own sync.
 const INTERVAL: Duration = Duration::from_millis(50);
 /// The pause before another attempt if the disk is full.
 const SPACE_PAUSE: Duration = Duration::from_secs(1);
 
 type Reply = oneshot::Sender<Result<(), DiskError>>;
 
-/// Holds the current mark. Each change reaches the disk soon.
+/// The writer's handle on the thread. It holds the current mark, whose changes the thread writes to disk.
 pub(crate) struct Marker {
     directory: PathBuf,
     mark: watch::Sender<EndMark>,
@@ -70,7 +77,7 @@ impl Marker {
         }
     }
 
-    /// Resolves if a mark could not be written, for another reason than a full disk.
+    /// Waits until a mark could not be written for a reason other than a full disk, and returns the error.
     pub(crate) async fn failed(&mut self) -> DiskError {
         let failure = self.failure.wait_for(Option::is_some).await;
         failure.ok().and_then(|it| it.clone()).unwrap_or_else(|| {

@@ -1,5 +1,12 @@
-//! The locations of the retained parts of one group: six bytes for each entry. A node that has copied a backlog has
-//! millions, and the writer waits for each operation, so none scans them all.
+//! The locations of one group's `Retained` records, which hold the parts of old entries that are still needed.
+//!
+//! A node that has copied a backlog has millions of them, and the writer waits for each operation, so the index must be
+//! small and must not scan them all. Entry indexes are divided into blocks of 4,096. For each block and segment, a sorted
+//! list has a 6-byte slot for each record: the position in the block, and the offset in the segment. For example, entry
+//! 10,000 has the position 1,808 in the block that begins at 8,192. A lookup is a binary search in each list of one
+//! block. An entry is in at most one list, since a newer record replaces the older one.
+//!
+//! The [glossary](crate#glossary) explains *retained*.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -10,7 +17,7 @@ use crate::segment::SegmentId;
 /// The number of indexes in a block. An insert moves at most this many slots.
 const BLOCK: u64 = 4096;
 
-/// The record of one entry.
+/// The location of one entry's record in a segment.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, packed(2))]
 struct Slot {
@@ -19,7 +26,7 @@ struct Slot {
     offset: u32,
 }
 
-/// The records that one segment has of one block, by position. Entries without live data leave gaps, which cost nothing.
+/// The slots of one block in one segment, sorted by position. Entries without a record take no memory.
 #[derive(Debug, Default)]
 struct Run(Vec<Slot>);
 
@@ -28,9 +35,10 @@ type RunKey = (u64, SegmentId);
 
 #[derive(Debug, Default)]
 pub(super) struct RetainedIndex {
-    /// No run is empty, and an index is in at most one run.
+    /// The lists of slots by block and segment. No list is empty, and an entry is in at most one.
     runs: BTreeMap<RunKey, Run>,
-    /// Covers the indexes in each segment. Parts are copied in the order of the log, so these rarely overlap.
+    /// For each segment, a range that includes all entry indexes in it, so that its lists are found without a full scan.
+    /// Parts are copied in the order of the log, so the ranges rarely overlap.
     spans: BTreeMap<SegmentId, RangeInclusive<u64>>,
 }
 

@@ -1,7 +1,8 @@
 //! Paces the removal of old segments.
 //!
 //! Deleting a long queue frees many segments at once. If the file system discards freed blocks on the disk, all syncs
-//! would wait for that, so the segments are removed one by one.
+//! would wait for that, so the segments are removed one by one. The pause between two removals is 20 seconds divided by
+//! the number of waiting segments, but at most 250 ms. So it is 250 ms for up to 80 segments, and 20 ms while 1,000 wait.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,9 +11,9 @@ use tokio::time::Instant;
 
 use crate::segment::SegmentId;
 
-/// The pause between two removals if there are few.
+/// The longest pause between two removals.
 pub(super) const REMOVAL_PAUSE: Duration = Duration::from_millis(250);
-/// Each segment waits at most about this long: the more there are, the shorter the pauses.
+/// The pause between two removals is this time divided by the number of waiting segments.
 const REMOVAL_WAIT: Duration = Duration::from_secs(20);
 
 /// The segments to remove.

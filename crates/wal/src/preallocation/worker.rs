@@ -1,4 +1,6 @@
 //! The thread that prepares new segments, removes old ones and writes summaries of full ones.
+//!
+//! The [glossary](crate#glossary) explains *summary*.
 
 use std::collections::VecDeque;
 use std::io;
@@ -17,7 +19,7 @@ use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
 use crate::segment_file::{Prepared, ZEROS, fill_with_zeros};
 use crate::stats::Stats;
 
-/// The pause before another attempt if the disk is full.
+/// The pause before another attempt to prepare a segment if the disk is full.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Does the submitted work, one job after the other.
@@ -78,8 +80,8 @@ impl<W: World> Worker<W> {
         }
     }
 
-    /// Returns the next job, or one that is retried; `None` when no more jobs can come. In the meantime it removes one
-    /// segment after the other.
+    /// Returns the next job, or a waiting job to retry, or `None` when no more jobs can come. While it waits, it removes
+    /// the segments that are due.
     async fn next_job(
         &self,
         queue: &mut mpsc::UnboundedReceiver<Job<File<W>>>,
@@ -98,7 +100,7 @@ impl<W: World> Worker<W> {
                         return job;
                     }
                 }
-                // The removal is due even if jobs keep coming, or its space is needed.
+                // A removal comes first if it is due, even if jobs keep coming, and at once if a job waits for space.
                 (Some(_), _) => {}
             }
             if let Some(id) = removals.next() {
@@ -200,7 +202,7 @@ async fn write_zeros(file: &impl DiskFile, length: u64) -> io::Result<()> {
         let start = end;
         end = length.min(start + ZEROS as u64);
         fill_with_zeros(file, start, end).await?;
-        // One sync at the end would delay the syncs of the log by a tenth of a second.
+        // Each chunk is synced by itself. One sync at the end would delay the syncs of the log by a tenth of a second.
         file.sync_data().await?;
     }
     Ok(())

@@ -1,5 +1,12 @@
-//! Decides what damage has cost. The end mark tells exactly what each group had before it. Of writes that are lost
-//! after it, not even the group is known.
+//! Decides whether recovery knows what damaged writes contained.
+//!
+//! The end mark has the exact state of each group at its position. So a loss before the mark is *known*: when the replay
+//! reaches the mark, each group learns its vote and which entries it should have. If several records are lost after the
+//! mark, not even their groups are known. Such a loss is *unknown*, and any group may lack votes and entries. It stays
+//! unknown until later writes settle it (see [`SinceLoss`]), the file is put back, or the caller clears it. Each new end
+//! mark carries it over, so a restart does not hide it.
+//!
+//! The [glossary](crate#glossary) explains *end mark*, *note*, *summary* and *unknown loss*.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +17,21 @@ use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
 use crate::write_batch::{Condition, WriteBatch};
 
-/// Further places are reported as new each time, so that the mark stays small.
+/// The maximum number of damaged places that the end mark remembers, so that it stays small. Further places are reported
+/// as new at each start.
 const MAX_KNOWN_DAMAGE: usize = 256;
 
 /// The findings of a recovery so far.
 #[derive(Default)]
 pub(super) struct Losses {
-    /// The mark, until the replay has reached it.
+    /// The end mark. `None` once the replay has reached it, or if there is no usable one.
     mark: Option<EndMark>,
     pub(super) damage: Vec<DamagedWrite>,
+    /// The segment and offset of each damaged place that an earlier start has reported.
     known_damage: Vec<(SegmentId, u64)>,
-    /// Unknown losses that were found before, and that the groups have not recorded yet.
+    /// The segments with unknown losses that an earlier start found, and that the caller has not cleared yet.
     earlier: Vec<MarkedSegment>,
-    /// Whether the file of one of those has been put back.
+    /// Whether a segment in `earlier` is intact again, because an operator has put its file back.
     is_restored: bool,
     /// Segments with lost writes that the mark has not accounted for.
     unknown: Vec<MarkedSegment>,
@@ -30,7 +39,7 @@ pub(super) struct Losses {
 }
 
 impl Losses {
-    /// Begins with the mark of a log whose newest segment is this one.
+    /// Begins a recovery with the end mark, if any, and the id of the newest segment file.
     pub(super) fn new(mark: Option<EndMark>, newest: Option<SegmentId>) -> Losses {
         let Some(mark) = mark else {
             return Losses::default();
@@ -40,7 +49,8 @@ impl Losses {
             // The log skips a number after a truncated segment.
             next = next.next();
         }
-        // Otherwise a release without marks has run since, and may have removed segments that follow the mark.
+        // If there are segments beyond the next one, a release without marks has run since. It may have removed segments
+        // that follow the mark, so the mark is not used.
         let is_recent = newest <= Some(next);
         Losses {
             known_damage: mark.known_damage.clone(),
@@ -50,12 +60,12 @@ impl Losses {
         }
     }
 
-    /// The header of the segment that has the mark.
+    /// The header of the segment in which the marked position lies.
     pub(super) fn marked_header(&self) -> Option<SegmentHeader> {
         Some(self.mark.as_ref()?.segment.header)
     }
 
-    /// The marked end, if it is in this segment.
+    /// The offset up to which the end mark says that this segment is durable. `None` if the mark is in another segment.
     pub(super) fn marked_end(&self, header: SegmentHeader) -> Option<usize> {
         let mark = self
             .mark
@@ -64,7 +74,8 @@ impl Losses {
         usize::try_from(mark.end).ok()
     }
 
-    /// The length that a segment must have according to the mark. Such a segment must be read.
+    /// The length that the end mark states for a segment, if it is the marked one or has an unknown loss. Such a segment
+    /// must be read in full, and not by its summary.
     pub(super) fn marked_length(&self, header: SegmentHeader) -> Option<u64> {
         let marked = self.mark.iter().map(|mark| &mark.segment);
         let mut marked = marked.chain(&self.earlier);
@@ -90,7 +101,8 @@ impl Losses {
         }
     }
 
-    /// To be called when the damage of a segment has been reported, before its writes are replayed.
+    /// Forgets an earlier unknown loss of this segment if it is intact now. Must be called after the damage of the
+    /// segment has been reported, and before its writes are replayed.
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
         if self.damage.iter().all(|it| it.segment != header.id) {
             let before = self.earlier.len();
@@ -99,8 +111,8 @@ impl Losses {
         }
     }
 
-    /// To be called when a write has been replayed. If the mark follows it, the groups get their marked state, and the
-    /// marked segments are returned.
+    /// Must be called after each replayed write. If the write reaches the position of the end mark, the groups take their
+    /// state from the mark, and the mark's list of segments is returned.
     pub(super) fn after_write(
         &mut self,
         segment: MarkedSegment,
@@ -134,10 +146,11 @@ impl Losses {
         segments
     }
 
-    /// Whether the mark describes this log. A release without marks takes a lost end for a torn write, and overwrites it.
+    /// Whether the mark still describes this log, given the write that reaches its position. A release without marks may
+    /// have run since, taken a lost end for a torn write, and overwritten it.
     fn is_valid(&self, mark: &EndMark, write: &WriteBatch, recovered: &Recovered) -> bool {
         match write.condition {
-            // The mark does not know all entries of a file that has been put back.
+            // A file has been put back, and has entries that the mark does not know.
             _ if self.is_restored && self.damage.is_empty() => false,
             Condition::Intact => (write.end as u64, write.checksum) == (mark.end, mark.last_write),
             Condition::OneRecordLost => write.end as u64 == mark.end,
@@ -164,11 +177,16 @@ impl Losses {
     }
 }
 
-/// What follows lost writes that no mark covers. Damage stays in the log after its repair, and must not count for ever.
+/// Tracks the writes after an unknown loss, to see whether they settle it. Damage stays in the log after its repair, and
+/// must not count as a loss at every start.
+///
+/// A loss is settled by a later truncation, or by a later vote once the log of every group has grown.
 #[derive(Default)]
 struct SinceLoss {
-    /// The groups whose logs have not grown since, with their last indexes. In the others, a loss shows as a gap.
+    /// The groups whose logs have not grown since the loss, with their last indexes. In the others, lost entries show as
+    /// a gap.
     unchanged: BTreeMap<GroupId, u64>,
+    /// Whether any group has written a vote since the loss.
     has_vote: bool,
 }
 
@@ -183,11 +201,12 @@ impl SinceLoss {
         }
     }
 
-    /// Whether the loss is known or dealt with after this write.
+    /// Takes the next write into account, and returns whether the loss is settled.
     fn is_settled_by(&mut self, write: &WriteBatch, recovered: &Recovered) -> bool {
         for (_, stored) in &write.records {
             match stored {
-                // A recovery writes this, and so does a release without marks when it finds the loss.
+                // A truncation counts as the repair of the loss. A release without marks also writes one when it finds
+                // the loss.
                 Stored::Record(Record::TruncateAfter { .. }) => return true,
                 Stored::Record(Record::Vote { .. }) => self.has_vote = true,
                 _ => {}
@@ -199,7 +218,8 @@ impl SinceLoss {
     }
 }
 
-/// Where damage is found again. A missing or very short file gets a new header.
+/// The segment and offset at which the next start will find this damage. A missing or very short file gets a new header,
+/// so its damage then begins after that.
 fn place_of(damage: &DamagedWrite) -> (SegmentId, u64) {
     let offset = match damage.kind {
         DamageKind::Truncated | DamageKind::Missing => damage.offset.max(RECORDS_START),

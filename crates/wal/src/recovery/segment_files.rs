@@ -1,4 +1,6 @@
 //! The files that a recovery finds: their names, the start of each segment, and the summaries.
+//!
+//! The [glossary](crate#glossary) explains the terms of this crate.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,13 +17,13 @@ use crate::segment_file::is_leftover;
 use crate::summary::Summary;
 use crate::write_batch::{self, Tail};
 
-/// The opening record of a segment is within this many bytes.
+/// The number of bytes that are read at the start of a segment to find its opening.
 const OPENING_BYTES: usize = 256 << 10;
 
-/// What is known of a segment before its records are read.
+/// The header, length and opening of a segment, which are read before its records.
 pub(super) struct SegmentStart {
     pub(super) header: SegmentHeader,
-    /// `None` if the file is missing.
+    /// The length of the file in bytes. `None` if the file is missing.
     pub(super) length: Option<u64>,
     /// Whether both copies of the header are intact.
     pub(super) header_is_intact: bool,
@@ -29,10 +31,13 @@ pub(super) struct SegmentStart {
     pub(super) opening: Option<Opening>,
 }
 
+/// The content of a segment's first batch.
 pub(super) struct Opening {
+    /// The offset at which the last batch of the previous segment ends.
     pub(super) previous_end: u64,
+    /// All segments that existed when this one was started.
     pub(super) segments: Vec<SegmentId>,
-    /// The last purged entry of each group at that time.
+    /// The index of each group's last purged entry when the segment was started.
     pub(super) purged: BTreeMap<GroupId, u64>,
 }
 
@@ -58,7 +63,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
         self.directory.join(id.file_name())
     }
 
-    /// Adds the path of a segment to an error.
+    /// Returns a function that adds the path of a segment to an error.
     pub(super) fn error(&self, id: SegmentId) -> impl Fn(io::Error) -> DiskError {
         move |source| DiskError::new(&self.path(id), source)
     }
@@ -133,7 +138,8 @@ impl<D: Disk> SegmentFiles<'_, D> {
             tracing::warn!(segment = %path.display(), "the header is damaged: writing it again");
             write_header(&file, header).await.map_err(self.error(id))?;
         }
-        // Records cannot be read without their salt. They stay in the file, which counts as truncated before them.
+        // Records cannot be verified without the salt in the lost header. They stay in the file, which counts as
+        // truncated before them.
         let length = if header.is_placeholder() {
             segment::RECORDS_START
         } else {
@@ -147,8 +153,8 @@ impl<D: Disk> SegmentFiles<'_, D> {
         })
     }
 
-    /// Creates an empty segment in place of a missing one. So it stays a part of the log, and an operator can still put
-    /// the file back.
+    /// Creates an empty segment in place of a missing one, so that its id stays a part of the log, and an operator can
+    /// still put the file back.
     pub(super) async fn replace_missing(
         &self,
         header: SegmentHeader,
@@ -188,7 +194,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
     }
 }
 
-/// Offsets in a segment have 32 bits. A larger length is damage, and might not fit into memory.
+/// Reads a whole file. Offsets in a segment have 32 bits, so a larger length is damage, and might not fit into memory.
 async fn read_all(file: &impl DiskFile, length: u64) -> io::Result<Vec<u8>> {
     let length = u32::try_from(length).map_err(|_| io::ErrorKind::FileTooLarge)?;
     file.read_at(0, length as usize).await
