@@ -63,6 +63,8 @@ pub use protocol::{Acknowledgement, Delivery, GroupCommand, Refusal};
 /// The size at which a channel is full: publishes that need it are refused, and dead letters and moves wait. A channel
 /// fills only while the receiving group is unavailable or slow.
 const CHANNEL_BYTES: usize = 64 << 20;
+/// The low bits of a queue id, which count the queues that one group has created.
+const QUEUE_NUMBER_BITS: u32 = 48;
 
 /// Counts of messages by receiving Raft group, FIFO queue and message group.
 type ByMessageGroup = Counts<(GroupId, Arc<QueueKey>, Arc<str>)>;
@@ -168,7 +170,7 @@ impl Channels {
     /// The number after which this group's queue ids begin. The group is in the high 16 bits, so ids are unique in the
     /// cluster, and a receipt handle is valid for no queue of another group.
     pub(crate) fn queue_ids_from(&self) -> QueueId {
-        QueueId(u64::from(self.group.0) << 48)
+        QueueId(u64::from(self.group.0) << QUEUE_NUMBER_BITS)
     }
 
     /// Appends an item, whether or not the channel is full. Returns the item's number plus one.

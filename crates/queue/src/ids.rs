@@ -74,7 +74,7 @@ impl QueueKey {
     /// of twelve digits, so no client can access it.
     pub fn outbox(topic: &TopicKey, subscription: SubscriptionId) -> QueueKey {
         QueueKey {
-            account: OUTBOXES.to_owned(),
+            account: OUTBOX_ACCOUNT.to_owned(),
             region: topic.region.clone(),
             name: format!("{}-{subscription}", topic.name),
         }
@@ -87,12 +87,12 @@ impl QueueKey {
 
     /// Whether this is an internal queue of an HTTP subscription.
     pub fn is_outbox(&self) -> bool {
-        self.account == OUTBOXES
+        self.account == OUTBOX_ACCOUNT
     }
 }
 
 /// The account of all [outboxes](QueueKey::outbox).
-const OUTBOXES: &str = "http";
+const OUTBOX_ACCOUNT: &str = "http";
 
 /// A topic as clients name it: account, region and name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

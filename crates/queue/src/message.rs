@@ -65,11 +65,12 @@ impl Content {
     /// The deduplication id for content-based deduplication: the SHA-256 of the plaintext body in hexadecimal.
     /// Encrypted bodies from before rules 8 use a fingerprint instead.
     pub(crate) fn body_hash(&self) -> String {
-        let brought = EncryptedBody::read(&self.body).and_then(|body| match body.header.digests {
-            BodyDigests::V1 { fingerprint } => fingerprint,
-            BodyDigests::V2 { sha256, .. } => sha256,
-        });
-        to_hex(&brought.unwrap_or_else(|| sha256(&self.body)))
+        let stored_digest =
+            EncryptedBody::read(&self.body).and_then(|body| match body.header.digests {
+                BodyDigests::V1 { fingerprint } => fingerprint,
+                BodyDigests::V2 { sha256, .. } => sha256,
+            });
+        to_hex(&stored_digest.unwrap_or_else(|| sha256(&self.body)))
     }
 
     /// The deduplication id that this encrypted body had before rules 8. `None` unless the header carries both ids, which

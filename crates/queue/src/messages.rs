@@ -60,7 +60,7 @@ use crate::time::{Millis, Seconds};
 use delays::Delay;
 use pages::Pages;
 pub(crate) use removed::Removed;
-use retention::Older;
+use retention::DeadLettersByAge;
 pub(crate) use snapshot::MessagesPart;
 pub(crate) use stored_message::StoredMessage;
 use stored_notification::Origin;
@@ -75,14 +75,15 @@ const LONGEST_VISIBILITY: Seconds = Seconds(43_200);
 pub(crate) struct Messages {
     /// All messages, in the order of arrival.
     by_key: Pages,
-    /// The keys of the messages whose retention periods end in the order of arrival, which is all but those in `older`.
-    aging: KeySet,
+    /// The keys of the messages whose retention periods end in the order of arrival, which is all but those in
+    /// `dead_letters_by_age`.
+    by_arrival: KeySet,
     /// The dead letters of a standard queue. They keep their age, so they do not expire in the order of arrival.
-    older: Older,
+    dead_letters_by_age: DeadLettersByAge,
     /// Messages with a fixed delay, ordered by the end of that delay.
     delayed: PagedSet<(Millis, MessageKey)>,
     /// The messages of a FIFO queue that are hidden by the current delay of the queue, in the order of arrival.
-    waiting: KeySet,
+    delayed_by_queue: KeySet,
     /// Received messages, ordered by the end of their visibility timeout.
     in_flight: PagedSet<(Millis, MessageKey)>,
     /// The visible messages, in the order in which they are received.
@@ -122,10 +123,10 @@ impl Messages {
     pub(crate) fn new(queue: &QueueKey) -> Self {
         Messages {
             by_key: Pages::default(),
-            aging: KeySet::default(),
-            older: Older::default(),
+            by_arrival: KeySet::default(),
+            dead_letters_by_age: DeadLettersByAge::default(),
             delayed: PagedSet::default(),
-            waiting: KeySet::default(),
+            delayed_by_queue: KeySet::default(),
             in_flight: PagedSet::default(),
             order: if queue.is_fifo() {
                 Order::Fifo {
@@ -177,7 +178,7 @@ impl Messages {
         );
         assert_eq!(
             self.by_key.len(),
-            self.aging.len() + self.older.len(),
+            self.by_arrival.len() + self.dead_letters_by_age.len(),
             "every message ages"
         );
         holds_expired
@@ -191,7 +192,7 @@ impl Messages {
     }
 
     fn delayed(&self) -> u64 {
-        self.delayed.len() as u64 + self.waiting.len()
+        self.delayed.len() as u64 + self.delayed_by_queue.len()
     }
 
     pub(crate) fn len(&self) -> u64 {
@@ -346,7 +347,7 @@ impl Messages {
             // only matters for messages that were in flight, so any version will do.
             Delay::None => self.show(key, RulesVersion::FIRST),
             Delay::Until(until) => drop(self.delayed.insert((until, key))),
-            Delay::OfQueue => drop(self.waiting.insert(key)),
+            Delay::OfQueue => drop(self.delayed_by_queue.insert(key)),
         }
     }
 
@@ -365,7 +366,7 @@ impl Messages {
                 false
             }
             Visibility::DelayedByQueue => {
-                self.waiting.remove(key);
+                self.delayed_by_queue.remove(key);
                 false
             }
             Visibility::InFlight { until } => self.in_flight.remove(&(until, key)),
@@ -373,7 +374,7 @@ impl Messages {
         match &mut self.order {
             Order::Standard(order) => {
                 if was_in_flight {
-                    order.landed(group.as_ref());
+                    order.end_flight(group.as_ref());
                 }
                 let position = FairOrder::position(key, message.receive_count, self.next);
                 message.set_visibility(if position == Position::of(key) {
@@ -405,15 +406,15 @@ impl Messages {
     fn remove(&mut self, key: MessageKey) -> Option<StoredMessage> {
         let message = self.by_key.remove(key)?;
         if self.keeps_its_age(&message) {
-            self.older.remove(key, &self.by_key);
+            self.dead_letters_by_age.remove(key, &self.by_key);
         } else {
-            self.aging.remove(key);
+            self.by_arrival.remove(key);
         }
         let group = message.group();
         match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {}
             Visibility::Delayed { until } => drop(self.delayed.remove(&(until, key))),
-            Visibility::DelayedByQueue => drop(self.waiting.remove(key)),
+            Visibility::DelayedByQueue => drop(self.delayed_by_queue.remove(key)),
             Visibility::InFlight { until } => drop(self.in_flight.remove(&(until, key))),
         }
         match (&mut self.order, message.visibility()) {
@@ -426,7 +427,7 @@ impl Messages {
             (Order::Standard(order), Visibility::VisibleAtTheBack(position)) => {
                 order.hide(position, key, group);
             }
-            (Order::Standard(order), Visibility::InFlight { .. }) => order.landed(group),
+            (Order::Standard(order), Visibility::InFlight { .. }) => order.end_flight(group),
             (Order::Fifo { order, .. }, _) => {
                 let unlocked = order.remove(key, group_of(group.cloned()));
                 self.became_receivable += u64::from(unlocked);

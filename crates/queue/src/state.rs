@@ -102,13 +102,13 @@ impl Context<'_> {
         // Many requests of a batch are about the same queue, so the count is added to the previous event if possible.
         // Events that do not concern long polls are skipped in that search.
         let mut before = self.events.iter_mut().rev();
-        let is_of_polls = |event: &&mut Event| {
+        let concerns_long_polls = |event: &&mut Event| {
             !matches!(
                 event,
                 Event::Published { .. } | Event::Moved(_) | Event::FannedOut(_)
             )
         };
-        let last = before.find(is_of_polls);
+        let last = before.find(concerns_long_polls);
         if let Some(Event::Visible {
             queue: last,
             count: before,
@@ -183,7 +183,10 @@ impl State {
         let replies = replies
             .map(|(ordinal, request)| {
                 let logged = take_logged(&mut logged, &request.command);
-                if let Some(reply) = self.sessions.settled(self.clock.wall(), request) {
+                if let Some(reply) = self
+                    .sessions
+                    .reply_without_executing(self.clock.wall(), request)
+                {
                     return reply;
                 }
                 let earlier_events = events.len();
@@ -204,7 +207,7 @@ impl State {
                 if reply.is_ok() && self.channels.are_used() {
                     self.copy_changes(&request.command, context);
                     let events = &events[earlier_events..];
-                    reply = reply.map(|it| Sending::around(it, &request.command, events));
+                    reply = reply.map(|it| Sending::wrap(it, &request.command, events));
                 }
                 if is_worth_remembering(&request.command, &reply) {
                     self.sessions.remember(request, reply.clone());
@@ -368,12 +371,13 @@ impl State {
     pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
-        let begin_to = |know: fn(RulesVersion) -> bool| !know(before) && know(self.cluster.rules);
+        let is_new_feature =
+            |supports: fn(RulesVersion) -> bool| !supports(before) && supports(self.cluster.rules);
         let existing = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
-        if begin_to(RulesVersion::supports_all_condition_keys) {
+        if is_new_feature(RulesVersion::supports_all_condition_keys) {
             self.legacy_policies = existing();
         }
-        if begin_to(RulesVersion::supports_partitions) {
+        if is_new_feature(RulesVersion::supports_partitions) {
             self.policies_without_partitions = existing();
         }
         Outcome::Done

@@ -46,7 +46,7 @@ const MAX_SUBSCRIPTIONS: u64 = 1_000;
 /// The maximum number of HTTP endpoints of all topics in one Raft group, since its leader connects to each of them.
 const MAX_HTTP_ENDPOINTS: usize = 1_000;
 /// How long a token can confirm or restore a subscription: two days, as in AWS.
-const CONFIRMED_WITHIN: Seconds = Seconds(172_800);
+const TOKEN_LIFETIME: Seconds = Seconds(172_800);
 /// The maximum size of an access policy, in bytes.
 const POLICY_BYTES: usize = 30_720;
 /// The maximum number of tags of a topic, as in AWS.
@@ -122,9 +122,9 @@ impl TopicsPart {
                     .map_or(0, |filter| filter.text().len());
                 1024 + filter
             }
-            TopicsPart::HttpEndpoint(_, _, server) => {
-                let policy = server.delivery_policy.as_ref().map_or(0, String::len);
-                512 + server.url.len() + policy
+            TopicsPart::HttpEndpoint(_, _, endpoint) => {
+                let policy = endpoint.delivery_policy.as_ref().map_or(0, String::len);
+                512 + endpoint.url.len() + policy
             }
             TopicsPart::DeadLetterQueue(..) | TopicsPart::Order(..) => 768,
             TopicsPart::CalledAt(_, _, endpoint) => 768 + endpoint.len(),
@@ -185,10 +185,10 @@ impl Topics {
                 self.subscriptions.get(&key)?;
                 self.dead_letter_queues.insert(key, queue).is_none()
             }
-            TopicsPart::HttpEndpoint(topic, id, server) => {
+            TopicsPart::HttpEndpoint(topic, id, endpoint) => {
                 let key = (topic, id);
                 self.subscriptions.get(&key)?;
-                self.http_endpoints.insert(key, server).is_none()
+                self.http_endpoints.insert(key, endpoint).is_none()
             }
             TopicsPart::Order(topic, next) => {
                 self.by_key.get(&topic)?;
@@ -247,10 +247,10 @@ impl Topics {
                 has.or(default_of(name)) == Some(value)
             };
             let mut attributes = attributes.iter();
-            let is_alike = attributes.all(|(name, value)| has(name, value));
+            let has_attributes = attributes.all(|(name, value)| has(name, value));
             let mut tags = tags.iter();
             let has_tags = tags.all(|(key, value)| topic.tags.get(key) == Some(value));
-            return match (is_alike, has_tags) {
+            return match (has_attributes, has_tags) {
                 (true, true) => Ok(()),
                 (false, _) => Err(TopicError::HasOtherAttributes),
                 (true, false) => Err(TopicError::HasOtherTags),

@@ -86,7 +86,7 @@ impl Run {
 struct GroupIndex {
     /// The runs by the index of their first entry. Runs do not overlap.
     runs: BTreeMap<u64, Run>,
-    kept: RetainedIndex,
+    retained: RetainedIndex,
 }
 
 /// All segments, and the locations of their entries.
@@ -157,7 +157,7 @@ impl EntryIndex {
             Record::Entry { group, index, .. } => {
                 let group = self.groups.entry(*group).or_default();
                 group.truncate_from(*index);
-                group.kept.remove(*index);
+                group.retained.remove(*index);
                 group.push(*index, segment, offset);
             }
             Record::TruncateAfter { group, index } => {
@@ -167,7 +167,7 @@ impl EntryIndex {
             Record::Retained { group, index, .. } => {
                 let group = self.groups.entry(*group).or_default();
                 group
-                    .kept
+                    .retained
                     .insert(*index, RecordLocation { segment, offset });
             }
             Record::Vote { .. } | Record::Note { .. } | Record::PurgeThrough { .. } => {}
@@ -186,7 +186,7 @@ impl EntryIndex {
                 runs: runs
                     .map(|(first, run)| (*first, run.offsets.clone()))
                     .collect(),
-                kept: entries.kept.in_segment(id).collect(),
+                retained: entries.retained.in_segment(id).collect(),
             };
             groups.insert(*group, summary);
         }
@@ -210,13 +210,15 @@ impl EntryIndex {
             for (first, offsets) in summary.runs {
                 group.truncate_from(first);
                 let last = first + offsets.len() as u64;
-                group.kept.remove_range(first..last);
+                group.retained.remove_range(first..last);
                 let segment = id;
                 group.begin_run(first, Run { segment, offsets });
             }
-            for (index, offset) in summary.kept {
+            for (index, offset) in summary.retained {
                 let segment = id;
-                group.kept.insert(index, RecordLocation { segment, offset });
+                group
+                    .retained
+                    .insert(index, RecordLocation { segment, offset });
             }
         }
     }
@@ -229,7 +231,7 @@ impl EntryIndex {
         for group in self.groups.values_mut() {
             group.runs.retain(|_, run| !segments.contains(&run.segment));
             for id in segments {
-                group.kept.remove_segment(*id);
+                group.retained.remove_segment(*id);
             }
         }
     }
@@ -256,7 +258,7 @@ impl EntryIndex {
 
     /// Returns the location of an entry or of its retained parts.
     pub(crate) fn locate(&self, group: GroupId, index: u64) -> Option<EntryLocation> {
-        if let Some(location) = self.groups.get(&group)?.kept.get(index) {
+        if let Some(location) = self.groups.get(&group)?.retained.get(index) {
             return Some(EntryLocation::Retained(location));
         }
         self.locate_entry(group, index).map(EntryLocation::Entry)
@@ -403,12 +405,12 @@ mod tests {
     #[test]
     fn index_points_to_the_compacted_copy_after_the_original_segment_is_removed() {
         let mut entries = entries(&[(8, 100), (10, 50)]);
-        let kept = Record::Retained {
+        let retained = Record::Retained {
             group: GROUP,
             index: 8,
             parts: Vec::new(),
         };
-        entries.note(&kept, SegmentId(1), 90);
+        entries.note(&retained, SegmentId(1), 90);
         entries.remove_segments(&[SegmentId(0)]);
         let location = RecordLocation {
             segment: SegmentId(1),

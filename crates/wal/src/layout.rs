@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::record::{HEADER_BYTES, Header, Record, Stored};
 use crate::segment::{self, SegmentHeader, SegmentId};
-use crate::write_batch::{END_BYTES, Tail};
+use crate::write_batch::{TRAILER_BYTES, Tail};
 
 /// A part of a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub fn regions(name: &str, bytes: &Bytes) -> Option<Vec<Region>> {
             };
             put(start, unpadded(start), what);
         }
-        put(write.end - END_BYTES, END_BYTES, RegionKind::End);
+        put(write.end - TRAILER_BYTES, TRAILER_BYTES, RegionKind::End);
         start = write.end;
     }
     Some(regions)

@@ -102,7 +102,7 @@ pub struct Wal {
     failure: watch::Receiver<Option<WalFailed>>,
     stats: Arc<Stats>,
     readers: Arc<Readers>,
-    map: Arc<dyn Map>,
+    index: Arc<dyn AnyIndex>,
     /// The latest note of each group when the log was opened.
     notes: Arc<BTreeMap<GroupId, Bytes>>,
     had_damage: bool,
@@ -112,12 +112,12 @@ pub struct Wal {
 /// The request queues of the reader threads, which are used in round-robin order.
 #[derive(Debug)]
 struct Readers {
-    questions: Vec<mpsc::Sender<ReadRequest>>,
+    queues: Vec<mpsc::Sender<ReadRequest>>,
     next: AtomicUsize,
 }
 
 /// The operations of [`SharedIndex`] as a trait object, so that [`Wal`] is not generic over the disk.
-trait Map: std::fmt::Debug + Send + Sync {
+trait AnyIndex: std::fmt::Debug + Send + Sync {
     fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes>;
     fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId>;
     fn current(&self) -> SegmentId;
@@ -125,7 +125,7 @@ trait Map: std::fmt::Debug + Send + Sync {
     fn missing(&self) -> Pin<Box<dyn Future<Output = Option<PathBuf>> + Send + '_>>;
 }
 
-impl<D: Disk> Map for SharedIndex<D> {
+impl<D: Disk> AnyIndex for SharedIndex<D> {
     fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
         reader::read_cached(self, group, location)
     }
@@ -187,7 +187,7 @@ impl Wal {
         let (shared, recovered) = opened.await.map_err(|_| {
             DiskError::new(&directory, io::Error::other("the log's thread has ended"))
         })??;
-        let mut questions = Vec::with_capacity(READERS);
+        let mut queues = Vec::with_capacity(READERS);
         for _ in 0..READERS {
             let (sender, receiver) = mpsc::channel(WAITING_READS);
             world
@@ -198,7 +198,7 @@ impl Wal {
                     reader::run(shared.clone(), receiver),
                 )
                 .map_err(|source| DiskError::new(&directory, source))?;
-            questions.push(sender);
+            queues.push(sender);
         }
         let groups = recovered.groups.iter();
         let notes = groups.filter_map(|(group, log)| Some((*group, log.note.clone()?)));
@@ -207,10 +207,10 @@ impl Wal {
             failure,
             stats,
             readers: Arc::new(Readers {
-                questions,
+                queues,
                 next: AtomicUsize::new(0),
             }),
-            map: shared,
+            index: shared,
             notes: Arc::new(notes.collect()),
             had_damage: !recovered.damage.is_empty(),
             had_unknown_loss: recovered.has_unknown_loss,
@@ -267,14 +267,14 @@ impl Wal {
         limit_bytes: usize,
     ) -> Result<Vec<RecoveredEntry>, ReadError> {
         let (reply, entries) = oneshot::channel();
-        let question = ReadRequest::Entries {
+        let request = ReadRequest::Entries {
             group,
             from,
             until,
             limit_bytes,
             reply,
         };
-        self.ask(question).await?;
+        self.send_to_reader(request).await?;
         entries.await.map_err(|_| ReadError::Closed)?
     }
 
@@ -285,34 +285,34 @@ impl Wal {
         locations: Vec<PartLocation>,
     ) -> Result<Vec<Result<Bytes, ReadError>>, ReadError> {
         let (reply, parts) = oneshot::channel();
-        let question = ReadRequest::Parts {
+        let request = ReadRequest::Parts {
             group,
             locations,
             reply,
         };
-        self.ask(question).await?;
+        self.send_to_reader(request).await?;
         parts.await.map_err(|_| ReadError::Closed)
     }
 
     /// Reads a part if it is in the page cache. Never blocks.
     pub fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
-        self.map.read_cached(group, location)
+        self.index.read_cached(group, location)
     }
 
-    async fn ask(&self, question: ReadRequest) -> Result<(), ReadError> {
+    async fn send_to_reader(&self, request: ReadRequest) -> Result<(), ReadError> {
         let next = self.readers.next.fetch_add(1, Ordering::Relaxed);
-        let reader = &self.readers.questions[next % READERS];
-        reader.send(question).await.map_err(|_| ReadError::Closed)
+        let reader = &self.readers.queues[next % READERS];
+        reader.send(request).await.map_err(|_| ReadError::Closed)
     }
 
     /// The segment that has an entry or its retained parts.
     pub fn segment_of(&self, group: GroupId, index: u64) -> Option<SegmentId> {
-        self.map.segment_of(group, index)
+        self.index.segment_of(group, index)
     }
 
     /// The segment that is being written.
     pub fn current_segment(&self) -> SegmentId {
-        self.map.current()
+        self.index.current()
     }
 
     /// Whether the disk has room for the segment after the current one. This waits for the attempt to preallocate it,
@@ -325,7 +325,7 @@ impl Wal {
 
     /// The full segments in which a group has data.
     pub fn sealed_segments(&self, group: GroupId) -> Vec<SealedSegment> {
-        self.map.sealed(group)
+        self.index.sealed(group)
     }
 
     /// Sets the live data of a group. Segments whose entries are all purged and that have no live data are removed.
@@ -366,7 +366,7 @@ impl Wal {
     /// Checks that the files of the log still exist. If they were removed or replaced, the log fails with the returned
     /// error: records that are written now would be lost.
     pub async fn check_files(&self) -> Option<WalFailed> {
-        let path = self.map.missing().await?;
+        let path = self.index.missing().await?;
         // If the writer has ended, the log takes no records anyway.
         let _ = self.messages.send(Message::Removed(path.clone()));
         Some(WalFailed::Removed(path))

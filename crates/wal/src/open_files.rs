@@ -31,22 +31,22 @@ struct Open<F> {
 /// The open files of a log's segments.
 pub(crate) struct OpenFiles<F> {
     /// The maximum number of open files besides the current segment.
-    most: usize,
+    max_open: usize,
     files: BTreeMap<SegmentId, Open<F>>,
     /// The current segment, which is never closed.
-    written: Option<SegmentId>,
+    current: Option<SegmentId>,
     /// The open files other than the current segment, in the order in which they are considered for closing.
-    turns: VecDeque<SegmentId>,
+    clock: VecDeque<SegmentId>,
 }
 
 impl<F> OpenFiles<F> {
     /// Keeps at most this many full segments open, at least one.
-    pub(crate) fn new(most: usize) -> Self {
+    pub(crate) fn new(max_open: usize) -> Self {
         OpenFiles {
-            most: most.max(1),
+            max_open: max_open.max(1),
             files: BTreeMap::new(),
-            written: None,
-            turns: VecDeque::new(),
+            current: None,
+            clock: VecDeque::new(),
         }
     }
 
@@ -60,15 +60,15 @@ impl<F> OpenFiles<F> {
     }
 
     /// Returns the current segment.
-    pub(crate) fn written(&self) -> Option<(SegmentId, Arc<Readable<F>>)> {
-        let id = self.written?;
+    pub(crate) fn current(&self) -> Option<(SegmentId, Arc<Readable<F>>)> {
+        let id = self.current?;
         Some((id, self.files.get(&id)?.segment.clone()))
     }
 
     /// Sets the current segment. The previous one becomes an ordinary open file.
     pub(crate) fn set_current(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
-        let before = self.written.replace(id).filter(|before| *before != id);
-        self.turns.extend(before);
+        let before = self.current.replace(id).filter(|before| *before != id);
+        self.clock.extend(before);
         self.put(id, segment);
     }
 
@@ -76,17 +76,17 @@ impl<F> OpenFiles<F> {
     /// Until then, the old file can be read, and is not reported as the current one, so that nobody takes its replacement
     /// for a removal.
     pub(crate) fn expect_copy(&mut self) {
-        self.written = None;
+        self.current = None;
     }
 
     /// Adds a file that was opened for reading, and returns it. If another reader has opened the segment in the meantime,
     /// that reader's file is returned instead.
-    pub(crate) fn read(&mut self, id: SegmentId, segment: Readable<F>) -> Arc<Readable<F>> {
+    pub(crate) fn add(&mut self, id: SegmentId, segment: Readable<F>) -> Arc<Readable<F>> {
         if let Some(open) = self.get(id) {
             return open;
         }
         let segment = Arc::new(segment);
-        self.turns.push_back(id);
+        self.clock.push_back(id);
         self.put(id, segment.clone());
         segment
     }
@@ -94,7 +94,7 @@ impl<F> OpenFiles<F> {
     /// Closes the file of a removed segment.
     pub(crate) fn close(&mut self, id: SegmentId) {
         if self.files.remove(&id).is_some() {
-            self.turns.retain(|open| *open != id);
+            self.clock.retain(|open| *open != id);
         }
     }
 
@@ -102,12 +102,12 @@ impl<F> OpenFiles<F> {
     fn put(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
         let was_read = AtomicBool::new(false);
         self.files.insert(id, Open { segment, was_read });
-        while self.turns.len() > self.most
-            && let Some(next) = self.turns.pop_front()
+        while self.clock.len() > self.max_open
+            && let Some(next) = self.clock.pop_front()
         {
             let open = self.files.get(&next);
             if next == id || open.is_some_and(|open| open.was_read.swap(false, Ordering::Relaxed)) {
-                self.turns.push_back(next);
+                self.clock.push_back(next);
             } else {
                 self.files.remove(&next);
             }
@@ -140,20 +140,20 @@ mod tests {
         assert_eq!(open(&files), [1, 3, 4]);
         assert!(files.get(SegmentId(2)).is_none());
 
-        files.read(SegmentId(2), file());
+        files.add(SegmentId(2), file());
         assert_eq!(open(&files), [1, 2, 4], "1 had its second turn behind 3");
         files.close(SegmentId(1));
-        files.read(SegmentId(3), file());
+        files.add(SegmentId(3), file());
         assert_eq!(open(&files), [2, 3, 4]);
-        assert_eq!(files.written().map(|(id, _)| id), Some(SegmentId(4)));
+        assert_eq!(files.current().map(|(id, _)| id), Some(SegmentId(4)));
     }
 
     #[test]
     fn full_file_cache_keeps_the_segment_that_was_just_opened() {
         let mut files = OpenFiles::new(1);
-        files.read(SegmentId(1), file());
+        files.add(SegmentId(1), file());
         assert!(files.get(SegmentId(1)).is_some());
-        files.read(SegmentId(2), file());
+        files.add(SegmentId(2), file());
         assert_eq!(open(&files), [2]);
     }
 }

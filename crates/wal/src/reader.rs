@@ -191,7 +191,7 @@ async fn read_record<F: DiskFile>(
         .read_at(start, header.payload_bytes)
         .await
         .map_err(|error| damaged(location, &error))?;
-    if header.passes(&payload, segment.seed) {
+    if header.matches_checksum(&payload, segment.seed) {
         Ok((header, payload.into()))
     } else {
         Err(damaged(location, "the checksum does not match"))
@@ -216,9 +216,9 @@ pub(crate) async fn read_parts<D: Disk>(
         };
         match located.await {
             Ok((entry_location, segment, found)) => {
-                for side_by_side in found.chunk_by(FoundPart::is_followed_by) {
+                for adjacent in found.chunk_by(FoundPart::is_followed_by) {
                     // A part that was not retained may still be in the entry.
-                    if let [FoundPart { part, start: None }] = side_by_side
+                    if let [FoundPart { part, start: None }] = adjacent
                         && let Ok((location, segment)) =
                             locate_entry(shared, group, part.index).await
                     {
@@ -226,7 +226,7 @@ pub(crate) async fn read_parts<D: Disk>(
                         parts.extend(read_found(&segment, location, &[found]).await);
                     } else {
                         parts.extend(
-                            read_found(&segment, entry_location.location(), side_by_side).await,
+                            read_found(&segment, entry_location.location(), adjacent).await,
                         );
                     }
                 }
@@ -319,13 +319,13 @@ async fn find<F: DiskFile>(
             .map(|part| FoundPart::in_entry(location, part))
             .collect()),
         EntryLocation::Retained(location) => {
-            let kept = read_kept_table(segment, location).await?;
+            let retained = read_retained_table(segment, location).await?;
             let found = wanted.map(|part| {
                 let wanted = (part.offset, part.length as usize);
-                let kept = kept
+                let retained = retained
                     .iter()
-                    .find(|kept| (kept.offset, kept.length) == wanted);
-                let start = kept.map(|kept| payload_start(location) + kept.start);
+                    .find(|retained| (retained.offset, retained.length) == wanted);
+                let start = retained.map(|retained| payload_start(location) + retained.start);
                 FoundPart { part, start }
             });
             Ok(found.collect())
@@ -348,7 +348,7 @@ struct RetainedPart {
 }
 
 /// Reads the table at the start of a record of retained parts: a 4-byte count, and a row for each part.
-async fn read_kept_table<F: DiskFile>(
+async fn read_retained_table<F: DiskFile>(
     segment: &Readable<F>,
     location: RecordLocation,
 ) -> Result<Vec<RetainedPart>, ReadError> {
@@ -374,13 +374,13 @@ async fn read_kept_table<F: DiskFile>(
         .ok_or_else(|| damaged(location, "the table of parts is damaged"))?;
     let mut start = start as u64;
     let table = table.into_iter().map(|(offset, length)| {
-        let kept = RetainedPart {
+        let retained = RetainedPart {
             offset,
             length,
             start,
         };
         start += length as u64;
-        kept
+        retained
     });
     Ok(table.collect())
 }

@@ -344,11 +344,11 @@ impl Header {
             return None;
         }
         let payload = bytes.slice(start..end);
-        self.passes(&payload, seed).then_some(payload)
+        self.matches_checksum(&payload, seed).then_some(payload)
     }
 
     /// Whether the payload has the checksum in this header.
-    pub(crate) fn passes(&self, payload: &[u8], seed: Seed) -> bool {
+    pub(crate) fn matches_checksum(&self, payload: &[u8], seed: Seed) -> bool {
         crc32c::crc32c_append(seed.0, payload) == self.payload_checksum
     }
 

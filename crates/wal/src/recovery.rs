@@ -123,14 +123,16 @@ pub(crate) async fn recover<W: World>(
         recovery.begin(&segment);
         if let Some(next) = segments.front() {
             let skipped = all_is_purged.then_some(&purged);
-            recovery.take_sealed(&segment, next, skipped).await?;
+            recovery.replay_sealed(&segment, next, skipped).await?;
             all_is_purged &= recovery.position.is_purged(segment.id(), &purged);
         } else {
-            recovery.take_last(&segment, options.segment_bytes).await?;
+            recovery
+                .replay_last(&segment, options.segment_bytes)
+                .await?;
         }
         progress.add_done(segment.bytes());
     }
-    recovery.remove_what_was_retired().await?;
+    recovery.remove_retired_segments().await?;
     let (recovered, position) = recovery.finish();
     if access == Access::ReadWrite {
         log_damage(directory, &recovered);
@@ -244,7 +246,7 @@ impl<W: World> Recovery<'_, W> {
 
     /// Replays a full segment, or only its summary if all its entries are purged. `skipped` has the last purged index of
     /// each group, and is `None` if the segment must be read in any case.
-    async fn take_sealed(
+    async fn replay_sealed(
         &mut self,
         segment: &SegmentStart,
         next: &SegmentStart,
@@ -290,7 +292,7 @@ impl<W: World> Recovery<'_, W> {
 
     /// Replays the last segment, which will be continued. If no end mark states its length, that should be
     /// `usual_length`.
-    async fn take_last(
+    async fn replay_last(
         &mut self,
         segment: &SegmentStart,
         usual_length: u64,
@@ -409,7 +411,7 @@ impl<W: World> Recovery<'_, W> {
 
     /// Removes retired segments. A crash may have happened between the record that retires a segment and the removal of
     /// its file.
-    async fn remove_what_was_retired(&mut self) -> Result<(), OpenError> {
+    async fn remove_retired_segments(&mut self) -> Result<(), OpenError> {
         let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
         if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
             return Err(OpenError::SegmentMissing {

@@ -96,7 +96,7 @@ impl SegmentHeader {
 
     /// Whether this header describes the file that has the header `file`: it is equal to that, or a placeholder with its
     /// id.
-    pub(crate) fn stands_for(&self, file: SegmentHeader) -> bool {
+    pub(crate) fn describes(&self, file: SegmentHeader) -> bool {
         *self == file || *self == Self::placeholder(file.id)
     }
 

@@ -12,7 +12,7 @@ use crate::open_files::Readable;
 use crate::segment::{SegmentHeader, SegmentId};
 
 /// The number of zero bytes that are written with one call.
-pub(crate) const ZEROS: usize = 1 << 20;
+pub(crate) const ZERO_CHUNK_BYTES: usize = 1 << 20;
 
 /// A full segment.
 #[derive(Debug)]
@@ -77,10 +77,11 @@ pub(crate) fn is_leftover(name: &str) -> bool {
 
 /// Fills a range of a file with zeros, without a sync.
 pub(crate) async fn fill_with_zeros(file: &impl DiskFile, from: u64, until: u64) -> io::Result<()> {
-    let zeros = vec![0; ZEROS];
+    let zeros = vec![0; ZERO_CHUNK_BYTES];
     let mut offset = from;
     while offset < until {
-        let length = usize::try_from(until - offset).map_or(ZEROS, |left| left.min(ZEROS));
+        let length = usize::try_from(until - offset)
+            .map_or(ZERO_CHUNK_BYTES, |left| left.min(ZERO_CHUNK_BYTES));
         file.write_at(offset, &zeros[..length]).await?;
         offset += length as u64;
     }

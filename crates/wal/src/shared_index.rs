@@ -85,20 +85,20 @@ impl<D: Disk> SharedIndex<D> {
         let mut index = self.index_mut();
         // The segment may have been removed since the lookup.
         let seed = index.entry_index.seed(id)?;
-        Some(opened.map(|file| index.files.read(id, Readable { file, seed })))
+        Some(opened.map(|file| index.files.add(id, Readable { file, seed })))
     }
 
     /// Returns the path of the current segment if the file is no longer there: the data directory was removed or
     /// replaced.
     pub(crate) async fn missing(&self) -> Option<PathBuf> {
-        let (id, written) = self.index().files.written()?;
+        let (id, written) = self.index().files.current()?;
         let path = self.directory.join(id.file_name());
         // If the check itself fails, the file is assumed to be there.
         if self.disk.is_at(&path, &written.file).await.unwrap_or(true) {
             return None;
         }
         // The log itself may have replaced the file in the meantime.
-        let (_, now) = self.index().files.written()?;
+        let (_, now) = self.index().files.current()?;
         Arc::ptr_eq(&now, &written).then_some(path)
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct GroupSummary {
     /// Runs of consecutive entries: the index of the first one, and the offset of each.
     pub(crate) runs: Vec<(u64, Vec<u32>)>,
     /// Retained parts: the index of the entry, and the offset of the record.
-    pub(crate) kept: Vec<(u64, u32)>,
+    pub(crate) retained: Vec<(u64, u32)>,
 }
 
 impl Summary {
@@ -63,8 +63,8 @@ impl Summary {
                     put_u32(&mut bytes, *offset);
                 }
             }
-            put_count(&mut bytes, group.kept.len());
-            for (index, offset) in &group.kept {
+            put_count(&mut bytes, group.retained.len());
+            for (index, offset) in &group.retained {
                 bytes.extend(index.to_le_bytes());
                 put_u32(&mut bytes, *offset);
             }
@@ -100,7 +100,7 @@ impl Summary {
                 group.runs.push((first, offsets));
             }
             for _ in 0..take_u32(rest)? {
-                group.kept.push((take_u64(rest)?, take_u32(rest)?));
+                group.retained.push((take_u64(rest)?, take_u32(rest)?));
             }
             groups.insert(id, group);
         }
@@ -126,7 +126,7 @@ mod tests {
         let group = GroupSummary {
             last_index: 9,
             runs: vec![(3, vec![0x10, 0x20])],
-            kept: vec![(2, 0x30)],
+            retained: vec![(2, 0x30)],
         };
         Summary {
             length: 0x4000,

@@ -28,8 +28,8 @@ use crate::record::{
 /// first bytes.
 pub(crate) const SECTOR_BYTES: usize = 512;
 /// The trailer of a batch. None of its bytes is zero.
-const END: [u8; 8] = *b"\xe7zq-end\xe7";
-pub(crate) const END_BYTES: usize = END.len();
+const TRAILER: [u8; 8] = *b"\xe7zq-end\xe7";
+pub(crate) const TRAILER_BYTES: usize = TRAILER.len();
 /// The encoded size of a [`LastEntry`]: group, term and index.
 const LAST_ENTRY_BYTES: usize = 4 + 8 + 8;
 
@@ -61,7 +61,7 @@ pub(crate) fn encode(
             record::encode(stored, seed, start as u64, bytes);
         }
     }
-    bytes.extend(END);
+    bytes.extend(TRAILER);
 
     let checksums = sectors(start + head_bytes..start + bytes.len())
         .map(|sector| crc32c::crc32c(&bytes[sector.start - start..sector.end - start]));
@@ -101,7 +101,7 @@ pub(crate) fn encoded_bytes(stored: &[Stored], last_entries: usize, start: usize
 fn body_bytes(stored: &[Stored]) -> usize {
     let records: u64 = stored.iter().map(Stored::bytes).sum();
     // The records are in memory, so their size fits into a `usize`.
-    usize::try_from(records).unwrap_or(usize::MAX) + END.len()
+    usize::try_from(records).unwrap_or(usize::MAX) + TRAILER.len()
 }
 
 /// The size of the head in bytes, and the number of sector checksums in it. More checksums make the head longer, which
@@ -209,7 +209,7 @@ impl Head {
         }
         let length = usize::try_from(header.fields.term).ok()?;
         let end = start.checked_add(length)?;
-        if end > bytes.len() || length < header.stored_bytes() + END_BYTES {
+        if end > bytes.len() || length < header.stored_bytes() + TRAILER_BYTES {
             return None;
         }
         let payload = header.payload(bytes, start, seed);
@@ -287,8 +287,8 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Optio
     }
     let end = later.or(head.as_ref().map(|head| head.end));
     let end = end.unwrap_or_else(|| match tail {
-        Tail::Durable { end } => end.unwrap_or_else(|| end_of_what_is_there(bytes, start)),
-        Tail::MayBeTorn { marked } => marked.max(end_of_what_is_there(bytes, start)),
+        Tail::Durable { end } => end.unwrap_or_else(|| end_of_written_data(bytes, start)),
+        Tail::MayBeTorn { marked } => marked.max(end_of_written_data(bytes, start)),
     });
     Some(WriteBatch {
         end,
@@ -311,7 +311,7 @@ fn condition_of(bytes: &Bytes, batch: Range<usize>, seed: Seed) -> Condition {
             .last()
             .unwrap_or(offset)
     };
-    let trailer = batch.end.saturating_sub(END_BYTES);
+    let trailer = batch.end.saturating_sub(TRAILER_BYTES);
     // The unreadable part lies between the records that can be read from the start and the next readable record.
     let from = after_records(batch.start);
     let mut offsets = (from..trailer.min(bytes.len())).step_by(ALIGNMENT);
@@ -338,7 +338,7 @@ fn all_records(
 ) -> Option<Vec<(usize, Stored)>> {
     let mut records = Vec::new();
     let mut offset = region.start;
-    let end = region.end.checked_sub(END.len())?;
+    let end = region.end.checked_sub(TRAILER.len())?;
     while offset < end {
         let (record, next) = record_at(bytes, write_start, offset, seed)?;
         records.push((offset, record));
@@ -401,17 +401,17 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
     let Some(head) = head else {
         let header_end = (start + HEADER_BYTES).next_multiple_of(SECTOR_BYTES);
         let header = start..limit.min(header_end);
-        let is_kept_back = |sector: Range<usize>| is_zero(bytes, sector);
-        if sectors(header).any(is_kept_back) {
+        let is_unwritten = |sector: Range<usize>| is_zero(bytes, sector);
+        if sectors(header).any(is_unwritten) {
             return true;
         }
         // No sector of the header is missing. The write was torn within the header, unless the written bytes end with a
         // trailer.
         let written = bytes[start..].iter().rposition(|byte| *byte != 0);
         let end = start + written.map_or(0, |last| last + 1);
-        return end < start + END.len() || bytes[end - END.len()..end] != END;
+        return end < start + TRAILER.len() || bytes[end - TRAILER.len()..end] != TRAILER;
     };
-    if is_zero(bytes, head.end - END.len()..head.end) {
+    if is_zero(bytes, head.end - TRAILER.len()..head.end) {
         return true;
     }
     let body = start + head.bytes;
@@ -429,7 +429,7 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
 }
 
 /// The aligned offset after the last byte that is not zero, from `start` on.
-fn end_of_what_is_there(bytes: &[u8], start: usize) -> usize {
+fn end_of_written_data(bytes: &[u8], start: usize) -> usize {
     let rest = bytes.get(start..).unwrap_or_default();
     let last = rest.iter().rposition(|byte| *byte != 0);
     let end = start + last.map_or(0, |last| last + 1);

@@ -65,7 +65,7 @@ pub(crate) async fn run<W: World>(
         let Some(mut batch) = batch else {
             return;
         };
-        let written = batch.carry_out(&mut writer).await;
+        let written = batch.execute(&mut writer).await;
         if let Err(failure) = &written {
             writer.fail(failure);
         }
@@ -129,7 +129,7 @@ impl Batch {
         }
     }
 
-    async fn carry_out<W: World>(&mut self, writer: &mut Writer<W>) -> Result<(), WalFailed> {
+    async fn execute<W: World>(&mut self, writer: &mut Writer<W>) -> Result<(), WalFailed> {
         if let Some(failure) = self.failure.take() {
             return Err(failure);
         }
@@ -138,7 +138,7 @@ impl Batch {
             let _ = done.send(Box::pin(writer.copy_into(&folder)).await);
         }
         writer
-            .work(&self.records, std::mem::take(&mut self.live))
+            .write_and_retire(&self.records, std::mem::take(&mut self.live))
             .await?;
         if self.clears_unknown_loss {
             writer.clear_unknown_loss().await?;

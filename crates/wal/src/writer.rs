@@ -184,7 +184,7 @@ impl<W: World> Writer<W> {
 
     /// Makes records durable, and then removes the segments that the reports in `live` show to be garbage. After an error
     /// the log must not be written any more.
-    pub(crate) async fn work(
+    pub(crate) async fn write_and_retire(
         &mut self,
         records: &[Stored],
         live: Vec<(GroupId, LiveData)>,
@@ -197,7 +197,7 @@ impl<W: World> Writer<W> {
         }
         if !live.is_empty() {
             self.shared.index_mut().entry_index.live.extend(live);
-            self.retire_dead().await?;
+            self.retire_garbage().await?;
         }
         Ok(())
     }
@@ -341,7 +341,7 @@ impl<W: World> Writer<W> {
         assert!(end <= self.current.length, "a batch fits into its segment");
         let sync = loop {
             match self.make_durable(&bytes).await {
-                Err(error) if is_lack_of_space(&error) => self.go_on_with_a_copy(&error).await?,
+                Err(error) if is_lack_of_space(&error) => self.continue_in_copy(&error).await?,
                 durable => {
                     break durable.map_err(|source| {
                         let path = self.directory.join(self.current.id().file_name());
@@ -364,7 +364,7 @@ impl<W: World> Writer<W> {
             bytes.clear();
             self.buffer = bytes;
         }
-        self.note(stored, &offsets);
+        self.index_records(stored, &offsets);
         Ok(())
     }
 
@@ -386,7 +386,7 @@ impl<W: World> Writer<W> {
     /// Replaces the current segment by a copy of its durable part, as soon as there is space for one. This is needed on
     /// copy-on-write file systems, where even overwriting preallocated blocks can fail for lack of space. The old file is
     /// not written again after such a failure.
-    async fn go_on_with_a_copy(&mut self, refusal: &io::Error) -> Result<(), DiskError> {
+    async fn continue_in_copy(&mut self, refusal: &io::Error) -> Result<(), DiskError> {
         let segment = self.current.id();
         tracing::warn!(segment = segment.0, %refusal, "the disk is full: waiting for space to write the log");
         sleep(SPACE_PAUSE).await;
@@ -401,7 +401,7 @@ impl<W: World> Writer<W> {
     }
 
     /// Adds durable records to the index and the statistics.
-    fn note(&mut self, stored: &[Stored], offsets: &[usize]) {
+    fn index_records(&mut self, stored: &[Stored], offsets: &[usize]) {
         for record in records_of(stored) {
             if let Record::Entry { group, .. } | Record::TruncateAfter { group, .. } = record {
                 self.unrepaired.remove(group);
@@ -421,7 +421,7 @@ impl<W: World> Writer<W> {
 
     /// Removes segments without live data. A record that retires them is made durable first, because otherwise recovery
     /// would take a missing segment for damage.
-    async fn retire_dead(&mut self) -> Result<(), DiskError> {
+    async fn retire_garbage(&mut self) -> Result<(), DiskError> {
         let mark = self.marker.read(Clone::clone);
         let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);
         let awaits_repair = |id| {

@@ -43,7 +43,11 @@ impl State {
         groups: &[String],
     ) -> BTreeMap<GroupId, u64> {
         let mut ends = self.channel_ends();
-        ends.retain(|to, _| groups.iter().any(|it| self.channels.carry(*to, queue, it)));
+        ends.retain(|to, _| {
+            groups
+                .iter()
+                .any(|it| self.channels.has_message_for(*to, queue, it))
+        });
         ends
     }
 

@@ -98,7 +98,11 @@ impl State {
                     match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
                         Offered::PassedOn(owner)
                             if forwards
-                                || self.channels.still_forward(owner, &to.queue, item.group()) =>
+                                || self.channels.is_still_forwarding(
+                                    owner,
+                                    &to.queue,
+                                    item.group(),
+                                ) =>
                         {
                             fan_out.add_remote(owner, &published, to.clone());
                             Offered::Taken
@@ -127,7 +131,7 @@ impl State {
         let (from, to) = (&transfer.from, &transfer.to);
         let group = transfer.message.group().unwrap_or_default();
         let added = match self.passes_on(to, transfer.message.group()) {
-            Some(owner) if forwards || self.channels.still_forward(owner, to, group) => {
+            Some(owner) if forwards || self.channels.is_still_forwarding(owner, to, group) => {
                 // The task belongs to the sending group, which counts the message as moved now, so it is not forwarded.
                 let kind = if is_dead_letter {
                     Kind::DeadLetter(transfer)

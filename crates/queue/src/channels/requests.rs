@@ -109,7 +109,7 @@ impl State {
 impl Sending<ContentLocation> {
     /// Wraps the outcome of a client's command in [`Outcome::Sending`] if its `events` show that it has appended items to
     /// channels.
-    pub(crate) fn around(
+    pub(crate) fn wrap(
         outcome: Outcome<ContentLocation>,
         command: &Command,
         events: &[Event],

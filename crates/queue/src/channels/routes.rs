@@ -50,13 +50,18 @@ fn has_queue(counts: &ByMessageGroup, to: GroupId, queue: &QueueKey) -> bool {
 
 impl Channels {
     /// Whether the channel to a group has a message for this message group of a FIFO queue.
-    pub(super) fn carry(&self, to: GroupId, queue: &QueueKey, message_group: &str) -> bool {
+    pub(super) fn has_message_for(
+        &self,
+        to: GroupId,
+        queue: &QueueKey,
+        message_group: &str,
+    ) -> bool {
         has_message_group(&self.ordered, to, queue, message_group)
     }
 
     /// Whether this group, as the home, still forwards an earlier message of this message group to its owner (case 4
     /// above).
-    pub(super) fn still_forward(
+    pub(super) fn is_still_forwarding(
         &self,
         owner: GroupId,
         queue: &QueueKey,
@@ -90,7 +95,7 @@ impl State {
         let Some(spread) = self.spread_of(queue).filter(|_| self.is_guest(queue)) else {
             return false;
         };
-        let is_in_channel_to = |group| self.channels.carry(group, queue, message_group);
+        let is_in_channel_to = |group| self.channels.has_message_for(group, queue, message_group);
         let home_may_forward = self.cluster.rules.wait_for_forwarding_home()
             && !spread.has_stopped_forwarding()
             && !is_injected(Bug::UpgradeOvertakesHome);

@@ -163,7 +163,7 @@ impl State {
         let now = self.clock.now();
         let purged_below = self.channels.purged_below.get(&transfer.from_id);
         if purged_below.is_none_or(|first| transfer.message.key() >= *first)
-            && let Ok(partition) = self.touch(&transfer.from, context)
+            && let Ok(partition) = self.maintained_partition(&transfer.from, context)
             && partition.queue == transfer.from_id
         {
             partition.messages.put_back(now, transfer.message.clone());

@@ -77,11 +77,11 @@ impl GroupMembers {
         }
     }
 
-    /// Whether the nodes for which `is_with_them` is true are a majority of each set of voters.
-    pub fn is_majority(&self, is_with_them: impl Fn(u64) -> bool) -> bool {
+    /// Whether the nodes for which `is_counted` is true are a majority of each set of voters.
+    pub fn is_majority(&self, is_counted: impl Fn(u64) -> bool) -> bool {
         let decides = |voters: &BTreeSet<u64>| {
-            let with_them = voters.iter().filter(|node| is_with_them(**node));
-            with_them.count() * 2 > voters.len()
+            let counted = voters.iter().filter(|node| is_counted(**node));
+            counted.count() * 2 > voters.len()
         };
         self.voters.iter().all(decides)
     }

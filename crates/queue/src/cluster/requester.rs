@@ -93,14 +93,19 @@ impl Requester {
 }
 
 impl From<Requester> for Vec<(u8, String)> {
-    fn from(by: Requester) -> Self {
-        let principal = by.principal.map(|principal| (PRINCIPAL, principal));
-        let address = by.address.map(|address| (ADDRESS, address.to_string()));
-        let identity = by.verified.map(|identity| (IDENTITY, identity.into_text()));
-        let transport = (by.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
-        let user_agent = by.user_agent.map(|agent| (USER_AGENT, agent));
-        let referer = by.referer.map(|referer| (REFERER, referer));
-        let account = (ACCOUNT, by.account);
+    fn from(requester: Requester) -> Self {
+        let principal = requester.principal.map(|principal| (PRINCIPAL, principal));
+        let address = requester
+            .address
+            .map(|address| (ADDRESS, address.to_string()));
+        let identity = requester
+            .verified
+            .map(|identity| (IDENTITY, identity.into_text()));
+        let transport =
+            (requester.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
+        let user_agent = requester.user_agent.map(|agent| (USER_AGENT, agent));
+        let referer = requester.referer.map(|referer| (REFERER, referer));
+        let account = (ACCOUNT, requester.account);
         let first = [Some(account), principal, address, identity, transport];
         let all = first.into_iter().chain([user_agent, referer]);
         all.flatten().collect()
@@ -109,20 +114,20 @@ impl From<Requester> for Vec<(u8, String)> {
 
 impl From<Vec<(u8, String)>> for Requester {
     fn from(texts: Vec<(u8, String)>) -> Self {
-        let mut by = Requester::default();
+        let mut requester = Requester::default();
         for (number, text) in texts {
             match number {
-                ACCOUNT => by.account = text,
-                PRINCIPAL => by.principal = Some(text),
-                ADDRESS => by.address = text.parse().ok(),
-                IDENTITY => by.verified = Some(VerifiedIdentity::read(&text)),
-                TRANSPORT if text == TLS => by.transport = Transport::Tls,
-                USER_AGENT => by.user_agent = Some(text),
-                REFERER => by.referer = Some(text),
+                ACCOUNT => requester.account = text,
+                PRINCIPAL => requester.principal = Some(text),
+                ADDRESS => requester.address = text.parse().ok(),
+                IDENTITY => requester.verified = Some(VerifiedIdentity::read(&text)),
+                TRANSPORT if text == TLS => requester.transport = Transport::Tls,
+                USER_AGENT => requester.user_agent = Some(text),
+                REFERER => requester.referer = Some(text),
                 _ => {}
             }
         }
-        by
+        requester
     }
 }
 
@@ -151,7 +156,7 @@ mod tests {
 
     #[test]
     fn unknown_requester_fields_of_later_releases_are_ignored() {
-        let by = Requester {
+        let requester = Requester {
             account: "000000000000".to_owned(),
             principal: Some("AKID".to_owned()),
             address: Some(IpAddr::from([127, 0, 0, 1])),
@@ -160,10 +165,10 @@ mod tests {
             user_agent: Some("curl".to_owned()),
             referer: None,
         };
-        let mut texts = Vec::from(by.clone());
+        let mut texts = Vec::from(requester.clone());
         texts.insert(1, (200, "new".to_owned()));
-        assert_eq!(Requester::from(texts), by);
+        assert_eq!(Requester::from(texts), requester);
         let expected = "account 000000000000, key AKID of billing, from 127.0.0.1 over TLS";
-        assert_eq!(by.to_string(), expected);
+        assert_eq!(requester.to_string(), expected);
     }
 }

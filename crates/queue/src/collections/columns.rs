@@ -23,7 +23,7 @@ pub(crate) struct Columns<const N: usize> {
 }
 
 /// The indexes of the bits that are set, in ascending order.
-fn ones(mut bits: u32) -> impl Iterator<Item = usize> {
+fn set_bits(mut bits: u32) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         let lowest = (bits != 0).then(|| bits.trailing_zeros())?;
         bits &= bits - 1;
@@ -41,7 +41,7 @@ impl<const N: usize> Columns<N> {
         let used = (0..N).fold(0, |used, at| used | u32::from(any[at] != 0) << at);
         let (mut bases, mut widths) = ([0; N], [0; N]);
         let mut bits = 0;
-        for column in ones(used) {
+        for column in set_bits(used) {
             let values = rows.iter().map(|row| row[column].cast_signed());
             let (min, max) = values.fold((i64::MAX, i64::MIN), |(min, max), it| {
                 (min.min(it), max.max(it))
@@ -52,9 +52,9 @@ impl<const N: usize> Columns<N> {
             bits += 64 + width as usize * rows.len();
         }
         let mut words = Vec::with_capacity(bits.div_ceil(64));
-        words.extend(ones(used).map(|column| bases[column]));
+        words.extend(set_bits(used).map(|column| bases[column]));
         let (mut word, mut filled) = (0, 0);
-        for column in ones(used).filter(|column| widths[*column] > 0) {
+        for column in set_bits(used).filter(|column| widths[*column] > 0) {
             let width = u32::from(widths[column]);
             for row in rows {
                 let value = row[column].wrapping_sub(bases[column]);
@@ -100,7 +100,7 @@ impl<const N: usize> Columns<N> {
 
     pub(crate) fn row(&self, row: usize) -> [u64; N] {
         let (mut values, mut start) = ([0; N], self.first_bit());
-        for (column, base) in ones(self.used).zip(&self.words) {
+        for (column, base) in set_bits(self.used).zip(&self.words) {
             let width = self.widths[column];
             values[column] = base.wrapping_add(self.read(start, row, width));
             start += usize::from(width) * usize::from(self.rows);

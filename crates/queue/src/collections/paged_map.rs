@@ -88,7 +88,7 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
     }
     match pages.range(..=key).next_back() {
         Some((_, page)) if page.len() < MAX_PAGE_ENTRIES => {}
-        Some((start, _)) => cut(pages, &start.clone(), memory),
+        Some((start, _)) => split_page(pages, &start.clone(), memory),
         None => {
             // The key is less than all others: the first page now starts with it.
             let first = pages.pop_first();
@@ -103,7 +103,7 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
 }
 
 /// Splits a page in two.
-fn cut<K: Ord + Clone, V: Clone>(
+fn split_page<K: Ord + Clone, V: Clone>(
     pages: &mut PagesByStart<K, V>,
     start: &K,
     memory: &mut MemoryCounter,

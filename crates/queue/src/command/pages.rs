@@ -36,35 +36,37 @@ impl Outcome {
                 Outcome::Queues { names, more },
                 Outcome::Queues {
                     names: others,
-                    more: goes_on,
+                    more: has_more,
                 },
             ) => {
-                *more |= goes_on | merge(names, others, limit, Clone::clone);
+                *more |= has_more | merge(names, others, limit, Clone::clone);
             }
             (
                 Outcome::DeadLetterSourceQueues { queues, more },
                 Outcome::DeadLetterSourceQueues {
                     queues: others,
-                    more: goes_on,
+                    more: has_more,
                 },
-            ) => *more |= goes_on | merge(queues, others, limit, Clone::clone),
+            ) => *more |= has_more | merge(queues, others, limit, Clone::clone),
             (Outcome::Topic(own), Outcome::Topic(other)) => match (&mut **own, *other) {
                 (
                     TopicOutcome::Topics { names, more },
                     TopicOutcome::Topics {
                         names: others,
-                        more: goes_on,
+                        more: has_more,
                     },
                 ) => {
-                    *more |= goes_on | merge(names, others, limit, Clone::clone);
+                    *more |= has_more | merge(names, others, limit, Clone::clone);
                 }
                 (
                     TopicOutcome::Subscriptions { found, more },
                     TopicOutcome::Subscriptions {
                         found: others,
-                        more: goes_on,
+                        more: has_more,
                     },
-                ) => *more |= goes_on | merge(found, others, limit, |it| (it.topic.clone(), it.id)),
+                ) => {
+                    *more |= has_more | merge(found, others, limit, |it| (it.topic.clone(), it.id));
+                }
                 _ => {}
             },
             _ => {}

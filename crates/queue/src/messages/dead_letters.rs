@@ -69,10 +69,10 @@ impl State {
             return Ok(());
         }
         let (from, to) = (Arc::new(source.clone()), Arc::new(target));
-        let mut staying = Vec::new();
+        let mut local_letters = Vec::new();
         for message in letters {
             let Some(group) = self.next_group_of(&to, message.group()) else {
-                staying.push(message);
+                local_letters.push(message);
                 continue;
             };
             let transfer = Transfer {
@@ -83,10 +83,10 @@ impl State {
             };
             self.send_item(group, Kind::DeadLetter(transfer), context);
         }
-        if staying.is_empty() {
+        if local_letters.is_empty() {
             return Ok(());
         }
-        self.add_dead_letters(&from, &to, staying, context)
+        self.add_dead_letters(&from, &to, local_letters, context)
     }
 
     /// Adds dead letters to the queue `to` in this Raft group. Fails if that queue does not exist.
@@ -98,7 +98,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
-        let messages = &mut self.touch(to, context)?.messages;
+        let messages = &mut self.maintained_partition(to, context)?.messages;
         for letter in letters {
             let letter = messages.adopt(letter);
             context.events.push(Event::Moved(Moved {

@@ -37,7 +37,7 @@ impl Messages {
     pub(super) fn delay_of(&self, now: Millis, delay: Seconds, rules: RulesVersion) -> Delay {
         // Even with a delay of 0, earlier messages can still wait for maintenance in the next batches. New messages
         // must not overtake them.
-        let is_behind_others = || !self.waiting.is_empty() || self.delayed.len() > 0;
+        let is_behind_others = || !self.delayed_by_queue.is_empty() || self.delayed.len() > 0;
         if is_injected(Bug::DelayIgnored) {
             Delay::None
         } else if self.applies_new_delays(rules) {
@@ -92,7 +92,7 @@ impl Messages {
                 && budget.take_step()
             {
                 self.delayed.remove(&(until, key));
-                self.waiting.insert(key);
+                self.delayed_by_queue.insert(key);
                 if let Some(message) = self.by_key.get_mut(key) {
                     message.set_visibility(Visibility::DelayedByQueue);
                 }
@@ -104,7 +104,7 @@ impl Messages {
         {
             self.end_delay(key, rules);
         }
-        while let Some((until, key)) = self.first_waiting(delay)
+        while let Some((until, key)) = self.first_delayed_by_queue(delay)
             && until <= now
             && budget.take_step()
         {
@@ -113,16 +113,16 @@ impl Messages {
     }
 
     /// The first message that is hidden by the delay of the queue, and when it becomes visible.
-    fn first_waiting(&self, delay: Seconds) -> Option<(Millis, MessageKey)> {
-        let key = self.waiting.first()?;
+    fn first_delayed_by_queue(&self, delay: Seconds) -> Option<(Millis, MessageKey)> {
+        let key = self.delayed_by_queue.first()?;
         Some((self.by_key.view(key)?.sent_at() + delay, key))
     }
 
     /// When the next delay ends.
     pub(crate) fn next_delay_ends_at(&self, delay: Seconds) -> Option<Millis> {
         let delayed = self.delayed.first().map(|(until, _)| *until);
-        let waiting = self.first_waiting(delay).map(|(until, _)| until);
-        delayed.into_iter().chain(waiting).min()
+        let delayed_by_queue = self.first_delayed_by_queue(delay).map(|(until, _)| until);
+        delayed.into_iter().chain(delayed_by_queue).min()
     }
 
     /// Whether a FIFO queue still has messages with a fixed delay from before rules 8.

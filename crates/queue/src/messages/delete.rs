@@ -105,9 +105,9 @@ impl Messages {
             return Err(Lookup::Forged);
         }
         let message = self.by_key.get(handle.message).ok_or(Lookup::Gone)?;
-        let given_out = (1..=message.receive_count).contains(&handle.receive_count)
+        let was_issued = (1..=message.receive_count).contains(&handle.receive_count)
             && handle.token == identity::token(message.secret, handle.receive_count);
-        if given_out {
+        if was_issued {
             Ok(message)
         } else {
             Err(Lookup::Forged)

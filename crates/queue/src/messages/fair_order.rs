@@ -88,20 +88,20 @@ impl Group {
         arc_bytes(name.len()) + self.visible.memory_bytes() + self.back.memory_bytes()
     }
 
-    fn turn(&self) -> Turn {
+    fn index_entry(&self) -> IndexEntry {
         match (self.first(), self.noisy_until) {
-            (None, _) => Turn::Never,
-            (Some((first, _)), None) => Turn::Quiet(first),
-            (Some((first, _)), Some(_)) => Turn::Noisy(self.in_flight, first),
+            (None, _) => IndexEntry::Absent,
+            (Some((first, _)), None) => IndexEntry::Quiet(first),
+            (Some((first, _)), Some(_)) => IndexEntry::Noisy(self.in_flight, first),
         }
     }
 }
 
 /// The entry that a group has in the indexes `quiet` and `noisy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turn {
+enum IndexEntry {
     /// The group has no visible message.
-    Never,
+    Absent,
     /// The group is quiet, and its first visible message has this position.
     Quiet(Position),
     /// The group is noisy. It has this many messages in flight, and its first visible message has this position.
@@ -119,7 +119,7 @@ pub(crate) struct GroupMemory {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct FairOrder {
     /// Messages without a group in their original positions.
-    alone: KeySet,
+    ungrouped: KeySet,
     /// Messages without a group that went to the back.
     back: Requeued,
     /// Quiet groups with visible messages, by the position of their first visible message.
@@ -163,12 +163,12 @@ impl FairOrder {
 
     /// The number of visible messages that have a group.
     pub(crate) fn visible_in_groups(&self) -> u64 {
-        self.visible - self.alone.len() - self.back.len() as u64
+        self.visible - self.ungrouped.len() - self.back.len() as u64
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
         self.memory.bytes()
-            + self.alone.memory_bytes()
+            + self.ungrouped.memory_bytes()
             + self.back.memory_bytes()
             + self.quiet.memory_bytes()
             + self.groups.memory_bytes()
@@ -189,10 +189,10 @@ impl FairOrder {
 
     /// The next message to be received, and its position.
     pub(crate) fn first(&self) -> Option<(Position, MessageKey)> {
-        let alone = self.alone.first().map(|key| (Position::of(key), key));
+        let ungrouped = self.ungrouped.first().map(|key| (Position::of(key), key));
         let quiet = self.quiet.first();
         let quiet = quiet.and_then(|(_, name)| self.first_of(name));
-        let quiet = alone.into_iter().chain(self.back.first()).chain(quiet);
+        let quiet = ungrouped.into_iter().chain(self.back.first()).chain(quiet);
         let quiet = quiet.min();
         if quiet.is_some() {
             return quiet;
@@ -231,7 +231,7 @@ impl FairOrder {
     pub(crate) fn show(&mut self, position: Position, key: MessageKey, group: Option<&Arc<str>>) {
         self.visible += 1;
         match group {
-            None if position == Position::of(key) => drop(self.alone.insert(key)),
+            None if position == Position::of(key) => drop(self.ungrouped.insert(key)),
             None => drop(self.back.insert(position, key)),
             Some(name) => self.edit(name, |group| {
                 group.show(position, key);
@@ -243,7 +243,7 @@ impl FairOrder {
     pub(crate) fn hide(&mut self, position: Position, key: MessageKey, group: Option<&Arc<str>>) {
         self.visible -= 1;
         match group {
-            None if position == Position::of(key) => drop(self.alone.remove(key)),
+            None if position == Position::of(key) => drop(self.ungrouped.remove(key)),
             None => self.back.remove(position, key),
             Some(name) => self.edit(name, |group| group.hide(position, key)),
         }
@@ -272,7 +272,7 @@ impl FairOrder {
     }
 
     /// Counts a message as no longer in flight: it was deleted, or became visible again.
-    pub(crate) fn landed(&mut self, group: Option<&Arc<str>>) {
+    pub(crate) fn end_flight(&mut self, group: Option<&Arc<str>>) {
         self.in_flight -= 1;
         if let Some(name) = group {
             self.edit(name, |group| group.in_flight -= 1);
@@ -283,42 +283,45 @@ impl FairOrder {
     /// is quiet again, and a group without any messages is removed.
     fn edit(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Group)) {
         let group = self.groups.get_or_default(name);
-        let before = group.turn();
+        let before = group.index_entry();
         let bytes = group.memory_bytes(name);
-        let saved = group.back.saved_bytes();
+        let saved = group.back.extra_unpacked_bytes();
         change(group);
         self.memory.replace(bytes, group.memory_bytes(name));
-        self.unpacked.replace(saved, group.back.saved_bytes());
-        let after = group.turn();
-        if after == Turn::Never
+        self.unpacked
+            .replace(saved, group.back.extra_unpacked_bytes());
+        let after = group.index_entry();
+        if after == IndexEntry::Absent
             && let Some(until) = group.noisy_until.take()
         {
             self.noisy_until.remove(&(until, Arc::clone(name)));
         }
-        if after == Turn::Never && group.in_flight == 0 {
+        if after == IndexEntry::Absent && group.in_flight == 0 {
             self.groups.remove(name);
         }
         // Most changes do not affect the first message of the group, so its index entry stays the same.
         if before != after {
-            self.end_turn(before, name);
-            self.give_turn(after, name);
+            self.remove_from_index(before, name);
+            self.add_to_index(after, name);
         }
     }
 
-    fn give_turn(&mut self, turn: Turn, name: &Arc<str>) {
+    fn add_to_index(&mut self, index_entry: IndexEntry, name: &Arc<str>) {
         let name = Arc::clone(name);
-        match turn {
-            Turn::Never => {}
-            Turn::Quiet(first) => drop(self.quiet.insert(first, name)),
-            Turn::Noisy(in_flight, first) => drop(self.noisy.insert((in_flight, first, name))),
+        match index_entry {
+            IndexEntry::Absent => {}
+            IndexEntry::Quiet(first) => drop(self.quiet.insert(first, name)),
+            IndexEntry::Noisy(in_flight, first) => {
+                self.noisy.insert((in_flight, first, name));
+            }
         }
     }
 
-    fn end_turn(&mut self, turn: Turn, name: &Arc<str>) {
-        match turn {
-            Turn::Never => {}
-            Turn::Quiet(first) => drop(self.quiet.remove(&first)),
-            Turn::Noisy(in_flight, first) => {
+    fn remove_from_index(&mut self, index_entry: IndexEntry, name: &Arc<str>) {
+        match index_entry {
+            IndexEntry::Absent => {}
+            IndexEntry::Quiet(first) => drop(self.quiet.remove(&first)),
+            IndexEntry::Noisy(in_flight, first) => {
                 self.noisy.remove(&(in_flight, first, Arc::clone(name)));
             }
         }
@@ -374,14 +377,14 @@ impl FairOrder {
         let groups = self.groups.clone();
         for (name, group) in groups.iter() {
             self.memory.add(group.memory_bytes(name));
-            self.unpacked.add(group.back.saved_bytes());
+            self.unpacked.add(group.back.extra_unpacked_bytes());
             if let Some(until) = group.noisy_until {
                 self.noisy_until.insert((until, Arc::clone(name)));
             }
-            match group.turn() {
-                Turn::Never if group.in_flight > 0 && group.noisy_until.is_none() => {}
-                Turn::Never => return None,
-                turn => self.give_turn(turn, name),
+            match group.index_entry() {
+                IndexEntry::Absent if group.in_flight > 0 && group.noisy_until.is_none() => {}
+                IndexEntry::Absent => return None,
+                index_entry => self.add_to_index(index_entry, name),
             }
         }
         Some(())

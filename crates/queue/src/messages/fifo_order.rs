@@ -23,12 +23,12 @@ use crate::messages::fair_order::Position;
 
 /// The visible and in-flight messages of one message group. A visible message behind one in flight cannot be received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Line {
+struct Group {
     visible: KeySet,
     in_flight: KeySet,
 }
 
-impl Line {
+impl Group {
     fn is_empty(&self) -> bool {
         self.visible.is_empty() && self.in_flight.is_empty()
     }
@@ -42,7 +42,7 @@ impl Line {
     }
 
     /// The messages that can be received: the visible ones before the first message in flight.
-    fn open(&self) -> impl Iterator<Item = MessageKey> {
+    fn receivable(&self) -> impl Iterator<Item = MessageKey> {
         let locked_from = self.in_flight.first();
         self.visible
             .iter()
@@ -54,7 +54,7 @@ impl Line {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct FifoOrder {
     /// The message groups with visible or in-flight messages.
-    lines: PagedMap<Arc<str>, Line>,
+    groups: PagedMap<Arc<str>, Group>,
     /// Groups whose first message is visible, by the position of that message.
     unlocked: PagedMap<Position, Arc<str>>,
     /// Positions of visible messages that were delivered before. The position of all others follows from their key.
@@ -69,7 +69,7 @@ pub(crate) struct FifoOrder {
 impl FifoOrder {
     /// The messages of a group that are in flight, in order.
     pub(crate) fn in_flight(&self, group: &str) -> impl Iterator<Item = MessageKey> {
-        self.lines
+        self.groups
             .get(group)
             .into_iter()
             .flat_map(|it| it.in_flight.iter())
@@ -81,7 +81,7 @@ impl FifoOrder {
 
     pub(crate) fn memory_bytes(&self) -> usize {
         self.memory.bytes()
-            + self.lines.memory_bytes()
+            + self.groups.memory_bytes()
             + self.unlocked.memory_bytes()
             + self.returned.memory_bytes()
             + self.delayed.memory_bytes()
@@ -94,26 +94,26 @@ impl FifoOrder {
     /// The available messages of the next group, in order.
     pub(crate) fn first(&self) -> impl Iterator<Item = MessageKey> {
         let group = self.unlocked.first();
-        let line = group.and_then(|(_, name)| self.lines.get(name));
-        line.into_iter().flat_map(Line::open)
+        let members = group.and_then(|(_, name)| self.groups.get(name));
+        members.into_iter().flat_map(Group::receivable)
     }
 
     /// The shared name of a group with messages in this queue.
     pub(crate) fn name_of(&self, group: &str) -> Option<Arc<str>> {
-        let name = self.lines.get_key_value(group).map(|(name, _)| name);
+        let name = self.groups.get_key_value(group).map(|(name, _)| name);
         name.or_else(|| self.delayed.key(group)).cloned()
     }
 
     /// Whether the group has a message, in any state.
     pub(crate) fn has(&self, group: &str) -> bool {
-        self.lines.get(group).is_some()
+        self.groups.get(group).is_some()
             || (self.delayed.of(group) > 0 && !is_injected(Bug::DelayedGroupPassedOn))
     }
 
     /// The names of the groups with messages. A group with both delayed and other messages is returned twice.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
-        let lines = self.lines.iter().map(|(name, _)| name);
-        let all = lines.chain(self.delayed.from(Bound::Unbounded));
+        let groups = self.groups.iter().map(|(name, _)| name);
+        let all = groups.chain(self.delayed.from(Bound::Unbounded));
         all.map(|name| &**name)
     }
 
@@ -132,19 +132,19 @@ impl FifoOrder {
         if position != Position::of(key) {
             self.returned.insert(key, position);
         }
-        self.edit(group, |line| {
-            line.in_flight.remove(key);
-            line.visible.insert(key);
+        self.edit(group, |members| {
+            members.in_flight.remove(key);
+            members.visible.insert(key);
         })
     }
 
     /// Marks a visible message as in flight, which blocks the later messages of its group.
     pub(crate) fn receive(&mut self, key: MessageKey, group: Arc<str>) {
         self.visible -= 1;
-        self.edit(group, |line| {
-            line.visible.remove(key);
+        self.edit(group, |members| {
+            members.visible.remove(key);
             if !is_injected(Bug::GroupLockLost) {
-                line.in_flight.insert(key);
+                members.in_flight.insert(key);
             }
         });
         // The old position is dropped last, because `edit` needs it to find the group in `unlocked`.
@@ -154,9 +154,9 @@ impl FifoOrder {
     /// Removes a message. Returns whether this made its group available.
     pub(crate) fn remove(&mut self, key: MessageKey, group: Arc<str>) -> bool {
         let mut was_visible = false;
-        let unlocked = self.edit(group, |line| {
-            was_visible = line.visible.remove(key);
-            line.in_flight.remove(key);
+        let unlocked = self.edit(group, |members| {
+            was_visible = members.visible.remove(key);
+            members.in_flight.remove(key);
         });
         self.visible -= u64::from(was_visible);
         self.returned.remove(&key);
@@ -169,15 +169,15 @@ impl FifoOrder {
     }
 
     /// Applies `change` to a group, and updates its entry in `unlocked`. Returns whether this made the group available.
-    fn edit(&mut self, name: Arc<str>, change: impl FnOnce(&mut Line)) -> bool {
-        let line = self.lines.get_or_default(&name);
-        let before = line.open().next();
-        let bytes = line.memory_bytes(&name);
-        change(line);
-        self.memory.replace(bytes, line.memory_bytes(&name));
-        let after = line.open().next();
-        if line.is_empty() {
-            self.lines.remove(&name);
+    fn edit(&mut self, name: Arc<str>, change: impl FnOnce(&mut Group)) -> bool {
+        let members = self.groups.get_or_default(&name);
+        let before = members.receivable().next();
+        let bytes = members.memory_bytes(&name);
+        change(members);
+        self.memory.replace(bytes, members.memory_bytes(&name));
+        let after = members.receivable().next();
+        if members.is_empty() {
+            self.groups.remove(&name);
         }
         // Most changes do not affect the first message of the group, so its entry in `unlocked` stays the same.
         if before != after {
@@ -206,7 +206,7 @@ mod tests {
         let snapshot = order.clone();
         let key = MessageKey(10_000);
         order.show(Position::of(key), key, "0".into());
-        for pages in [snapshot.lines.pages(), order.lines.pages()] {
+        for pages in [snapshot.groups.pages(), order.groups.pages()] {
             assert_eq!(pages.all - pages.shared, 1);
         }
         // The first message is the same as before, and so is the position of the group.

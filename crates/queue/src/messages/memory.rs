@@ -48,16 +48,16 @@ impl Messages {
             Order::Fifo { order, attempts } => order.memory_bytes() + attempts.memory_bytes(),
         };
         let messages = if is_packed {
-            self.by_key.memory_bytes() + self.older.memory_bytes()
+            self.by_key.memory_bytes() + self.dead_letters_by_age.memory_bytes()
         } else {
-            self.by_key.unpacked_bytes() + self.older.unpacked_bytes()
+            self.by_key.unpacked_bytes() + self.dead_letters_by_age.unpacked_bytes()
         };
         order
             + messages
-            + self.aging.memory_bytes()
+            + self.by_arrival.memory_bytes()
             + self.delayed.memory_bytes()
             + self.delayed_names.bytes()
-            + self.waiting.memory_bytes()
+            + self.delayed_by_queue.memory_bytes()
             + self.in_flight.memory_bytes()
     }
 

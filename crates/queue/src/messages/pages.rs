@@ -41,7 +41,7 @@ use view::PageView;
 const OPEN_MESSAGES: usize = 512;
 /// A queue may have one more open message for each this many messages, so that the messages in flight of a large queue
 /// rarely cause packing.
-const MESSAGES_FOR_AN_OPEN_ONE: u64 = 256;
+const MESSAGES_PER_OPEN_MESSAGE: u64 = 256;
 
 /// Messages by key. A page can have an open and a packed part. Empty parts are removed.
 #[derive(Clone, Debug, Default)]
@@ -251,11 +251,13 @@ impl Pages {
     /// Packs pages in round-robin order while too many messages are open. The page `in_use` is packed only if no other
     /// page has open messages.
     fn limit_open_messages(&mut self, in_use: PageNumber) {
-        let share = usize::try_from(self.len() / MESSAGES_FOR_AN_OPEN_ONE).unwrap_or(0);
+        let share = usize::try_from(self.len() / MESSAGES_PER_OPEN_MESSAGE).unwrap_or(0);
         while self.open_len > limit(Limit::OpenMessages, OPEN_MESSAGES + share) {
             let later = (Bound::Excluded(self.last_packed), Bound::Unbounded);
-            let turns = self.open.range(later).chain(&self.open);
-            let next = turns.map(|(number, _)| *number).find(|it| *it != in_use);
+            let candidates = self.open.range(later).chain(&self.open);
+            let next = candidates
+                .map(|(number, _)| *number)
+                .find(|it| *it != in_use);
             self.pack(next.unwrap_or(in_use));
         }
     }
@@ -379,7 +381,7 @@ impl Pages {
         number: PageNumber,
         page: Arc<Page>,
     ) -> Option<Vec<MessageKey>> {
-        if !page.is_sound() || self.pages_from(number).next().is_some() {
+        if !page.is_consistent() || self.pages_from(number).next().is_some() {
             return None;
         }
         // A damaged snapshot may have a page number whose keys would overflow.

@@ -17,7 +17,7 @@ const DEAD_LETTERS_PER_RECEIVE: usize = 1_000;
 
 /// The result of a receive.
 #[derive(Debug, Default)]
-pub(crate) struct Receipts {
+pub(crate) struct ReceiveResult {
     pub(crate) received: Vec<ReceivedMessage<ContentLocation>>,
     /// Whether any message is a notification of a topic.
     pub(crate) has_notifications: bool,
@@ -27,7 +27,7 @@ pub(crate) struct Receipts {
 
 impl Messages {
     /// Receives up to `max` messages and hides them until `now + timeout`. Their contents together stay within
-    /// `max_bytes`, unless the first one alone is larger. Messages that were already received `most_receives` times are
+    /// `max_bytes`, unless the first one alone is larger. Messages that were already received `max_receive_count` times are
     /// removed as dead letters instead.
     pub(crate) fn receive(
         &mut self,
@@ -35,54 +35,54 @@ impl Messages {
         now: Millis,
         (max, max_bytes): (u8, Option<u32>),
         timeout: Seconds,
-        most_receives: Option<u32>,
-    ) -> Receipts {
-        let mut receipts = Receipts {
+        max_receive_count: Option<u32>,
+    ) -> ReceiveResult {
+        let mut result = ReceiveResult {
             received: Vec::with_capacity(if self.can_receive() { max.into() } else { 0 }),
-            ..Receipts::default()
+            ..ReceiveResult::default()
         };
-        let most_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
+        let max_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
         let until = if is_injected(Bug::ReceiveHidesNothing) {
             now
         } else {
             now + timeout
         };
         let mut bytes = 0;
-        while receipts.received.len() < usize::from(max)
-            && receipts.dead_letters.len() < most_dead_letters
+        while result.received.len() < usize::from(max)
+            && result.dead_letters.len() < max_dead_letters
             && !self.is_at_in_flight_limit()
         {
-            let turn =
-                self.next_messages(usize::from(max) - receipts.received.len(), most_receives);
-            if turn.is_empty() {
+            let keys =
+                self.next_messages(usize::from(max) - result.received.len(), max_receive_count);
+            if keys.is_empty() {
                 break;
             }
-            for key in turn {
-                if self.is_exhausted(key, most_receives) {
+            for key in keys {
+                if self.has_max_receives(key, max_receive_count) {
                     if is_injected(Bug::DeadLetterCopied) {
-                        receipts.dead_letters.extend(self.copy(key));
-                        self.deliver(queue, key, now, until, &mut receipts);
+                        result.dead_letters.extend(self.copy(key));
+                        self.deliver(queue, key, now, until, &mut result);
                         continue;
                     }
-                    receipts.dead_letters.extend(self.take(key));
+                    result.dead_letters.extend(self.take(key));
                 } else if !self.is_at_in_flight_limit() {
                     if let Some(max_bytes) = max_bytes {
                         bytes += self.by_key.view(key).map_or(0, |it| it.content().length);
-                        if bytes > max_bytes && !receipts.received.is_empty() {
-                            return receipts;
+                        if bytes > max_bytes && !result.received.is_empty() {
+                            return result;
                         }
                     }
-                    self.deliver(queue, key, now, until, &mut receipts);
+                    self.deliver(queue, key, now, until, &mut result);
                 }
             }
         }
-        receipts
+        result
     }
 
     /// Whether a message has reached the `maxReceiveCount` of the redrive policy, and must become a dead letter.
-    fn is_exhausted(&self, key: MessageKey, most_receives: Option<u32>) -> bool {
+    fn has_max_receives(&self, key: MessageKey, max_receive_count: Option<u32>) -> bool {
         let early = u32::from(is_injected(Bug::DeadLetterTooEarly));
-        most_receives.is_some_and(|most| {
+        max_receive_count.is_some_and(|most| {
             let deliveries = self.by_key.get(key).map_or(0, |it| it.own_deliveries());
             deliveries >= most.saturating_sub(early)
         })
@@ -93,25 +93,26 @@ impl Messages {
     pub(super) fn next_messages(
         &self,
         wanted: usize,
-        most_receives: Option<u32>,
+        max_receive_count: Option<u32>,
     ) -> Vec<MessageKey> {
         match &self.order {
             Order::Standard(order) => order.first().map(|(_, key)| key).into_iter().collect(),
             Order::Fifo { order, .. } => {
                 let mut left = wanted;
                 let dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
-                let turn = order.first().take(wanted + dead_letters);
+                let keys = order.first().take(wanted + dead_letters);
                 // Messages that will become dead letters do not count towards `wanted`.
                 let is_wanted = |key: &MessageKey| {
                     let is_wanted = left > 0;
-                    left -= usize::from(is_wanted && !self.is_exhausted(*key, most_receives));
+                    left -=
+                        usize::from(is_wanted && !self.has_max_receives(*key, max_receive_count));
                     is_wanted
                 };
-                let mut turn: Vec<MessageKey> = turn.take_while(is_wanted).collect();
+                let mut keys: Vec<MessageKey> = keys.take_while(is_wanted).collect();
                 if is_injected(Bug::GroupOrderReversed) {
-                    turn.reverse();
+                    keys.reverse();
                 }
-                turn
+                keys
             }
         }
     }
@@ -123,12 +124,12 @@ impl Messages {
         key: MessageKey,
         now: Millis,
         until: Millis,
-        receipts: &mut Receipts,
+        result: &mut ReceiveResult,
     ) {
         let Some(message) = self.by_key.get_mut(key) else {
             unreachable!("a visible message is in the queue");
         };
-        receipts.has_notifications |= message.notification().is_some();
+        result.has_notifications |= message.notification().is_some();
         let group = message.group().cloned();
         match (&mut self.order, message.visibility()) {
             (Order::Standard(order), Visibility::Visible) => {
@@ -153,7 +154,7 @@ impl Messages {
         message.last_received_at = now;
         message.set_visibility(Visibility::InFlight { until });
         self.in_flight.insert((until, key));
-        receipts.received.push(self.delivery(queue, key));
+        result.received.push(self.delivery(queue, key));
     }
 
     /// The latest delivery of a message.
@@ -187,7 +188,7 @@ impl Messages {
         let Some(given) = attempts.find(attempt_id).map(<[ReceivedBefore]>::to_vec) else {
             return Vec::new();
         };
-        let is_as_it_was = |given: &ReceivedBefore| {
+        let is_unchanged = |given: &ReceivedBefore| {
             self.by_key.get(given.message).is_some_and(|message| {
                 message.receive_count == given.receive_count
                     && message.visibility()
@@ -196,7 +197,7 @@ impl Messages {
                         }
             })
         };
-        if !given.iter().all(is_as_it_was) {
+        if !given.iter().all(is_unchanged) {
             return Vec::new();
         }
         let until = now + timeout;

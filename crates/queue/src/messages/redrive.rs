@@ -38,7 +38,7 @@ impl State {
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         let to_move = self
-            .touch(source, context)
+            .maintained_partition(source, context)
             .map_err(|_| CommandError::MoveSourceDoesNotExist)?
             .messages
             .counts()
@@ -121,7 +121,7 @@ impl State {
             .find_running(source, id)
             .ok_or(CommandError::MoveTaskDoesNotExist)?
             .clone();
-        if self.touch_to_take(source, context)?.is_none() {
+        if self.partition_without_expired(source, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
         let parts = if id.is_of_spread_queue() {
@@ -131,7 +131,7 @@ impl State {
         };
         let (mut count, mut arrived, mut end) = (0, 0, None);
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
-        for ordinal in 0..allowance(&task, parts, self.channels.in_transit(id), now) {
+        for ordinal in 0..messages_due(&task, parts, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
                 Ok(Step::Arrived) => arrived += 1,
                 Ok(Step::InTransit) => {}
@@ -168,7 +168,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let mut count = 0;
-        if self.touch_to_take(queue, context)?.is_none() {
+        if self.partition_without_expired(queue, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count });
         }
         for (ordinal, (key, id)) in messages.iter().enumerate() {
@@ -222,7 +222,7 @@ impl State {
         match group {
             Some(_) if self.needs_full_channel(&to, message_group) => return Ok(Step::ChannelFull),
             Some(_) => {}
-            None => drop(self.touch(&to, context)?),
+            None => drop(self.maintained_partition(&to, context)?),
         }
         let partition = self.partitions.find_mut(from)?;
         let taken = if is_injected(Bug::MoveCopies) {
@@ -263,7 +263,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
         let (now, id) = (self.clock.now(), message.id());
-        let messages = &mut self.touch(to, context)?.messages;
+        let messages = &mut self.maintained_partition(to, context)?.messages;
         messages.send_moved(now, identity, message);
         context.events.push(Event::Moved(Moved {
             message: id,
@@ -288,7 +288,7 @@ enum Step {
 
 /// The number of messages that the task may move now. `parts` partitions share its rate equally, and `in_transit` of its
 /// messages are in channels.
-fn allowance(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> u64 {
+fn messages_due(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> u64 {
     let gone = task.moved + in_transit;
     let left = (task.to_move - gone).min(MESSAGES_PER_COMMAND);
     let Some(rate) = task.max_per_second else {

@@ -17,7 +17,7 @@ use crate::time::{Millis, Seconds};
 
 impl State {
     /// The partition of a queue, after the maintenance that is due, as far as the work budget of the batch allows.
-    pub(crate) fn touch(
+    pub(crate) fn maintained_partition(
         &mut self,
         key: &QueueKey,
         context: &mut Context<'_>,
@@ -25,9 +25,10 @@ impl State {
         Ok(self.maintain(key, context)?.0)
     }
 
-    /// Like [`touch`](Self::touch), but returns `None` if more messages have expired than one batch could drop. Until all
-    /// are dropped, no messages are received or moved, since expired ones could be among them.
-    pub(crate) fn touch_to_take(
+    /// Like [`maintained_partition`](Self::maintained_partition), but returns `None` if more messages have expired than
+    /// one batch could drop. Until all are dropped, no messages are received or moved, since expired ones could be among
+    /// them.
+    pub(crate) fn partition_without_expired(
         &mut self,
         key: &QueueKey,
         context: &mut Context<'_>,
@@ -68,11 +69,11 @@ impl State {
         let now = clock.now();
         // The home of a spread FIFO queue declines messages that belong to the owners of their message groups.
         let mut passed_on = self.passed_on(key, messages).into_iter();
-        let partition = self.touch(key, context)?;
+        let partition = self.maintained_partition(key, context)?;
         if rules.leave_gaps() {
             partition.messages.leave_gap();
         }
-        if rules.match_sqs_exactly() && !partition.can_name(messages) {
+        if rules.match_sqs_exactly() && !partition.has_deduplication_ids(messages) {
             // A missing deduplication id fails the whole request, and not only its message.
             return Err(CommandError::DeduplicationIdMissing);
         }
@@ -119,7 +120,7 @@ impl State {
         let clock = self.clock;
         let now = clock.now();
         let dead_letter_queue = self.dead_letter_queue_of(key);
-        let Some(partition) = self.touch_to_take(key, context)? else {
+        let Some(partition) = self.partition_without_expired(key, context)? else {
             return Ok(Outcome::Received(Vec::new()));
         };
         let timeout = visibility_timeout.unwrap_or(partition.attributes.visibility_timeout);
@@ -138,12 +139,12 @@ impl State {
         if is_short_poll && !key.is_fifo() && partition.messages.is_at_in_flight_limit() {
             return Err(CommandError::OverLimit);
         }
-        let most_receives = dead_letter_queue.as_ref().map(|(_, most)| *most);
+        let max_receive_count = dead_letter_queue.as_ref().map(|(_, most)| *most);
         let most = (max_messages, context.max_bytes);
         let receipts =
             partition
                 .messages
-                .receive(partition.queue, now, most, timeout, most_receives);
+                .receive(partition.queue, now, most, timeout, max_receive_count);
         if let Some(attempt_id) = attempt_id
             && !receipts.received.is_empty()
         {
@@ -175,7 +176,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
-        let partition = self.touch(key, context)?;
+        let partition = self.maintained_partition(key, context)?;
         let (messages, queue) = (&mut partition.messages, partition.queue);
         let could_not_receive = messages.is_at_in_flight_limit();
         let each = handles
@@ -197,7 +198,7 @@ impl State {
         chosen: &[(MessageKey, MessageId)],
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let messages = &mut self.touch(key, context)?.messages;
+        let messages = &mut self.maintained_partition(key, context)?.messages;
         let could_not_receive = messages.is_at_in_flight_limit();
         let deleted = chosen
             .iter()
@@ -214,7 +215,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
-        let partition = self.touch(key, context)?;
+        let partition = self.maintained_partition(key, context)?;
         let mut each = Vec::with_capacity(changes.len());
         for (handle, timeout) in changes {
             let hidden = partition.messages.change_visibility(
@@ -236,7 +237,7 @@ impl State {
 
 impl Partition {
     /// Whether each message has a deduplication id, or can get one from its body. Always true in a standard queue.
-    pub(crate) fn can_name(&self, messages: &[NewMessage]) -> bool {
+    pub(crate) fn has_deduplication_ids(&self, messages: &[NewMessage]) -> bool {
         let mut ids = messages
             .iter()
             .map(|message| &message.content.deduplication_id);

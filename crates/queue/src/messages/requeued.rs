@@ -128,7 +128,7 @@ impl Requeued {
     }
 
     /// The extra memory that these messages take on a node of release 0.4, which has a map from positions to keys.
-    pub(super) fn saved_bytes(&self) -> usize {
+    pub(super) fn extra_unpacked_bytes(&self) -> usize {
         const SMALLEST_MAP_BYTES: usize = 304;
         const ENTRY_BYTES: usize = 18;
         match self.len() {

@@ -19,7 +19,7 @@ use crate::time::{Millis, Seconds};
 
 /// The index by age of the dead letters in a standard queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Older {
+pub(super) struct DeadLettersByAge {
     /// The send time and key of the oldest dead letter of each page.
     by_age: PagedSet<(Millis, MessageKey)>,
     /// The same entries as in `by_age`, by page.
@@ -28,7 +28,7 @@ pub(super) struct Older {
     len: u64,
 }
 
-impl Older {
+impl DeadLettersByAge {
     pub(super) fn len(&self) -> u64 {
         self.len
     }
@@ -80,7 +80,7 @@ impl Older {
 }
 
 impl Messages {
-    /// Whether the message is in `older`: in a standard queue, a dead letter keeps its age.
+    /// Whether the message is in `dead_letters_by_age`: in a standard queue, a dead letter keeps its age.
     pub(super) fn keeps_its_age(&self, message: &StoredMessage) -> bool {
         matches!(self.order, Order::Standard(_)) && message.dead_letter_source().is_some()
     }
@@ -88,9 +88,9 @@ impl Messages {
     /// Adds a message to the index by which it expires.
     pub(super) fn age(&mut self, key: MessageKey, message: &StoredMessage) {
         if self.keeps_its_age(message) {
-            self.older.insert(message.sent_at, key);
+            self.dead_letters_by_age.insert(message.sent_at, key);
         } else {
-            self.aging.insert(key);
+            self.by_arrival.insert(key);
         }
     }
 
@@ -109,9 +109,9 @@ impl Messages {
 
     /// The message that expires first, and when it was sent.
     pub(super) fn oldest(&self) -> Option<(Millis, MessageKey)> {
-        let aging = self.aging.first();
-        let aging = aging.and_then(|key| Some((self.by_key.view(key)?.sent_at(), key)));
-        let older = self.older.by_age.first().copied();
-        aging.into_iter().chain(older).min()
+        let by_arrival = self.by_arrival.first();
+        let by_arrival = by_arrival.and_then(|key| Some((self.by_key.view(key)?.sent_at(), key)));
+        let dead_letters_by_age = self.dead_letters_by_age.by_age.first().copied();
+        by_arrival.into_iter().chain(dead_letters_by_age).min()
     }
 }

@@ -112,9 +112,9 @@ impl Messages {
                 self.by_key
                     .add_fields(key, |it| it.set_notification(stored))?;
             }
-            (MessagesPart::DeadLetterHistory(key, brought), _) => {
+            (MessagesPart::DeadLetterHistory(key, history), _) => {
                 self.by_key.view(key).filter(|it| it.is_dead_letter())?;
-                self.by_key.add_fields(key, |it| it.set_history(brought))?;
+                self.by_key.add_fields(key, |it| it.set_history(history))?;
             }
             (MessagesPart::Attempt(..), Order::Standard(_))
             | (MessagesPart::Group(..), Order::Fifo { .. }) => return None,
@@ -134,7 +134,7 @@ impl Messages {
         match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {}
             Visibility::Delayed { until } => drop(self.delayed.insert((until, key))),
-            Visibility::DelayedByQueue => drop(self.waiting.insert(key)),
+            Visibility::DelayedByQueue => drop(self.delayed_by_queue.insert(key)),
             Visibility::InFlight { until } => drop(self.in_flight.insert((until, key))),
         }
         match (&mut self.order, message.visibility()) {

@@ -227,10 +227,10 @@ impl DeadLetterHistory {
         rules: RulesVersion,
     ) -> DeadLetterHistory {
         // If the letter itself still has its first send time, the field is free for the time of the move.
-        let has_room = letter.sent_at == sent_at && rules.keep_time_of_move();
+        let is_field_free = letter.sent_at == sent_at && rules.keep_time_of_move();
         DeadLetterHistory {
             receive_count: letter.receive_count,
-            sent_at: if has_room {
+            sent_at: if is_field_free {
                 Millis(now.0 | IS_TIME_OF_MOVE)
             } else {
                 sent_at

@@ -35,7 +35,7 @@ pub(crate) fn with_statement(
             "Statement": [],
         })
     });
-    with(policy, &arn, "SQS", permission)
+    add_statement(policy, &arn, "SQS", permission)
 }
 
 /// Adds a statement to the policy of a topic.
@@ -45,16 +45,16 @@ pub(crate) fn of_topic_with_statement(
     permission: Permission<'_>,
 ) -> Result<String, CommandError> {
     let arn = topic.arn_in(permission.partition);
-    let policy = parsed(policy).unwrap_or_else(|| of_topic_named(topic, &arn));
-    with(policy, &arn, "SNS", permission)
+    let policy = parsed(policy).unwrap_or_else(|| default_topic_policy(topic, &arn));
+    add_statement(policy, &arn, "SNS", permission)
 }
 
 /// The default policy of a topic, which grants all access to its own account.
 pub fn of_topic(topic: &TopicKey) -> Value {
-    of_topic_named(topic, &topic.arn())
+    default_topic_policy(topic, &topic.arn())
 }
 
-fn of_topic_named(topic: &TopicKey, arn: &str) -> Value {
+fn default_topic_policy(topic: &TopicKey, arn: &str) -> Value {
     let actions = [
         "GetTopicAttributes",
         "SetTopicAttributes",
@@ -80,7 +80,7 @@ fn of_topic_named(topic: &TopicKey, arn: &str) -> Value {
 }
 
 /// Adds a statement for `resource` to a policy. `service` is the prefix of its actions: `SQS` or `SNS`.
-fn with(
+fn add_statement(
     mut policy: Value,
     resource: &str,
     service: &str,

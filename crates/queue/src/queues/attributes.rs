@@ -309,16 +309,16 @@ impl QueueAttributes {
     }
 }
 
-fn set<T>(in_force: &mut T, named: Option<T>) {
-    if let Some(value) = named {
-        *in_force = value;
+fn set<T>(current: &mut T, requested: Option<T>) {
+    if let Some(value) = requested {
+        *current = value;
     }
 }
 
-fn change<T: Clone>(in_force: &mut Option<T>, named: Option<&Change<T>>) {
-    match named {
-        Some(Change::Set(value)) => *in_force = Some(value.clone()),
-        Some(Change::Remove) => *in_force = None,
+fn change<T: Clone>(current: &mut Option<T>, requested: Option<&Change<T>>) {
+    match requested {
+        Some(Change::Set(value)) => *current = Some(value.clone()),
+        Some(Change::Remove) => *current = None,
         None => {}
     }
 }

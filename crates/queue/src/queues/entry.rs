@@ -11,6 +11,11 @@ use crate::ids::QueueId;
 use crate::queues::attributes::{QueueAttributes, Tags};
 use crate::time::Millis;
 
+/// An upper estimate of the encoded size of an entry without its policy and tags.
+const FIXED_ENCODED_BYTES: usize = 2048;
+/// The approximate memory of an empty queue without its policy and tags.
+const FIXED_MEMORY_BYTES: usize = 1536;
+
 /// A queue without its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct CatalogEntry {
@@ -26,12 +31,12 @@ pub(crate) struct CatalogEntry {
 impl CatalogEntry {
     /// An upper estimate of the encoded size.
     pub(crate) fn size_bytes(&self) -> usize {
-        2048 + self.text_bytes()
+        FIXED_ENCODED_BYTES + self.text_bytes()
     }
 
     /// The approximate memory of the queue in bytes, with its name and its empty partition.
     pub(crate) fn memory_bytes(&self) -> usize {
-        1536 + self.text_bytes() + tree_bytes::<(String, String)>(self.tags.len())
+        FIXED_MEMORY_BYTES + self.text_bytes() + tree_bytes::<(String, String)>(self.tags.len())
     }
 
     /// The size of the policy and the tags.

@@ -48,7 +48,7 @@ impl State {
         key: &QueueKey,
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        self.touch(key, context)?;
+        self.maintained_partition(key, context)?;
         let description = describe(self.catalog.find(key)?, self.partitions.find(key)?);
         Ok(Outcome::Described(Box::new(description)))
     }
@@ -60,7 +60,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
-        self.touch(key, context)?;
+        self.maintained_partition(key, context)?;
         self.catalog
             .set_attributes(clock.now(), key, changes, &self.channels)?;
         self.channels.note_changes(changes);
@@ -76,7 +76,7 @@ impl State {
     pub(crate) fn report_end_of_delay(&mut self, key: &QueueKey, context: &mut Context<'_>) {
         let clock = self.clock;
         if key.is_fifo()
-            && let Ok(partition) = self.touch(key, context)
+            && let Ok(partition) = self.maintained_partition(key, context)
             && let Some(moment) = partition
                 .messages
                 .next_delay_ends_at(partition.attributes.delay)
@@ -99,7 +99,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
-        self.touch(key, context)?;
+        self.maintained_partition(key, context)?;
         self.catalog.find_mut(key)?.note_purge(now, cooldown)?;
         let partition = self.partitions.find_mut(key)?;
         partition.purge(key, context.garbage);

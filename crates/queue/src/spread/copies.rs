@@ -69,7 +69,7 @@ impl State {
         if !self.channels.are_used() || !self.is_home_of(queue) {
             return Err(CommandError::NeedsDirectory);
         }
-        let id = self.touch(queue, context)?.queue;
+        let id = self.maintained_partition(queue, context)?.queue;
         if self.spread_of(queue).is_some() {
             return Ok(());
         } else if !self.can_be_spread(queue) {
@@ -191,7 +191,7 @@ impl State {
             }
             QueueCopy::MoveTask(task) => {
                 let now = self.clock.now();
-                if let Ok(partition) = self.touch(queue, context) {
+                if let Ok(partition) = self.maintained_partition(queue, context) {
                     let to_move = partition.messages.counts().visible;
                     self.move_tasks.start_part(queue, task, to_move, now);
                 }
@@ -209,7 +209,7 @@ impl State {
         context: &mut Context<'_>,
     ) {
         let (id, attributes) = (settings.entry.id, &settings.entry.attributes);
-        if let Ok(partition) = self.touch(queue, context) {
+        if let Ok(partition) = self.maintained_partition(queue, context) {
             (partition.queue, partition.attributes) = (id, Arc::clone(attributes));
         } else {
             let mut partition = Partition::new(queue, id, Arc::clone(attributes));

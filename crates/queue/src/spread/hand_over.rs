@@ -76,7 +76,7 @@ impl State {
     pub(crate) fn find_duplicates(&self, queue: &QueueKey, messages: &[NewMessage]) -> Reply {
         let spread = self.spread_of(queue);
         let spread = spread.ok_or(CommandError::QueueDoesNotExist)?;
-        if !self.partitions.find(queue)?.can_name(messages) {
+        if !self.partitions.find(queue)?.has_deduplication_ids(messages) {
             return Err(CommandError::DeduplicationIdMissing);
         }
         let each = messages.iter().map(|message| {

@@ -151,7 +151,7 @@ fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
 impl Sessions {
     /// Updates the request's session, and returns a reply if the request must not be executed: the stored reply if it was
     /// executed before, or an error if its router has given up on it.
-    pub(crate) fn settled(
+    pub(crate) fn reply_without_executing(
         &mut self,
         wall: Millis,
         request: &Request,
@@ -293,7 +293,10 @@ mod tests {
     }
 
     fn execute(sessions: &mut Sessions, wall: u64, request: &Request) {
-        assert_eq!(sessions.settled(Millis(wall), request), None);
+        assert_eq!(
+            sessions.reply_without_executing(Millis(wall), request),
+            None
+        );
         sessions.remember(request, Ok(Outcome::Done));
     }
 
@@ -304,11 +307,20 @@ mod tests {
             execute(&mut sessions, 0, &request(1, sequence, 0));
         }
         let done = Some(Ok(Outcome::Done));
-        assert_eq!(sessions.settled(Millis(0), &request(1, 1, 0)), done);
+        assert_eq!(
+            sessions.reply_without_executing(Millis(0), &request(1, 1, 0)),
+            done
+        );
         execute(&mut sessions, 0, &request(1, 4, 3));
         let abandoned = Some(Err(CommandError::RequestAbandoned));
-        assert_eq!(sessions.settled(Millis(0), &request(1, 2, 0)), abandoned);
-        assert_eq!(sessions.settled(Millis(0), &request(1, 3, 0)), done);
+        assert_eq!(
+            sessions.reply_without_executing(Millis(0), &request(1, 2, 0)),
+            abandoned
+        );
+        assert_eq!(
+            sessions.reply_without_executing(Millis(0), &request(1, 3, 0)),
+            done
+        );
     }
 
     #[test]
@@ -317,12 +329,13 @@ mod tests {
         let reply = |sequence| Ok(Outcome::Member(sequence));
         for sequence in [3, 1, 5, 2, 4] {
             let request = request(1, sequence, 0);
-            assert_eq!(sessions.settled(Millis(0), &request), None);
+            assert_eq!(sessions.reply_without_executing(Millis(0), &request), None);
             sessions.remember(&request, reply(sequence));
         }
         for sequence in 3..=5 {
-            let settled = sessions.settled(Millis(0), &request(1, sequence, 3));
-            assert_eq!(settled, Some(reply(sequence)));
+            let reply_without_executing =
+                sessions.reply_without_executing(Millis(0), &request(1, sequence, 3));
+            assert_eq!(reply_without_executing, Some(reply(sequence)));
         }
         assert_eq!(sessions.replies(), 3);
     }
@@ -338,7 +351,13 @@ mod tests {
         sessions.expire(Millis(SESSION_LIMIT as u64), RulesVersion::FIRST);
         assert_eq!(sessions.by_id.len(), SESSION_LIMIT);
         let done = Some(Ok(Outcome::Done));
-        assert_eq!(sessions.settled(Millis(0), &request(0, 1, 0)), None);
-        assert_eq!(sessions.settled(Millis(0), &request(1, 1, 0)), done);
+        assert_eq!(
+            sessions.reply_without_executing(Millis(0), &request(0, 1, 0)),
+            None
+        );
+        assert_eq!(
+            sessions.reply_without_executing(Millis(0), &request(1, 1, 0)),
+            done
+        );
     }
 }

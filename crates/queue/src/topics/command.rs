@@ -309,21 +309,22 @@ pub struct Subscriber {
 impl Subscriber {
     /// Whether the subscription receives messages. HTTP endpoints must confirm first.
     pub fn is_confirmed(&self) -> bool {
-        let server = self.http_endpoint.as_ref();
-        server.is_none_or(|server| server.confirmation.is_given())
+        let endpoint = self.http_endpoint.as_ref();
+        endpoint.is_none_or(|endpoint| endpoint.confirmation.is_given())
     }
 
     /// Whether an e-mail address is subscribed.
     pub fn is_email(&self) -> bool {
-        let server = self.http_endpoint.as_ref();
-        server.is_some_and(|server| server.email_protocol().is_some())
+        let endpoint = self.http_endpoint.as_ref();
+        endpoint.is_some_and(|endpoint| endpoint.email_protocol().is_some())
     }
 
     /// Whether only a signed request can end the subscription: a queue is subscribed, or it was confirmed with
     /// `AuthenticateOnUnsubscribe`.
     pub fn was_authenticated(&self) -> bool {
-        let server = self.http_endpoint.as_ref();
-        server.is_none_or(|server| matches!(server.confirmation, Confirmation::GivenBy { .. }))
+        let endpoint = self.http_endpoint.as_ref();
+        endpoint
+            .is_none_or(|endpoint| matches!(endpoint.confirmation, Confirmation::GivenBy { .. }))
     }
 
     /// The owner: the account of the queue, or the account that signed the confirmation, or else the account of the

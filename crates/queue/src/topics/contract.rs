@@ -32,7 +32,7 @@ pub enum Mode {
 }
 
 /// Keywords that do not affect validation.
-const NOTES: [&str; 7] = [
+const ANNOTATIONS: [&str; 7] = [
     "$comment",
     "$id",
     "default",
@@ -114,7 +114,7 @@ impl AllowedChanges {
             let path = format!("{path}/{key}");
             let (old, new) = (before.get(key), after.get(key));
             match key.as_str() {
-                note if NOTES.contains(&note) => {}
+                note if ANNOTATIONS.contains(&note) => {}
                 "properties" => {
                     let (old, new) = (members(old), members(new));
                     let is_closed = before.get("additionalProperties") == Some(&Value::Bool(false));

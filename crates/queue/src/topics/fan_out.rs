@@ -196,7 +196,7 @@ impl State {
         let (clock, rules) = (self.clock, self.cluster.rules);
         let now = clock.now();
         let owner = self.passes_on(&to.queue, published.message_group.as_deref());
-        let partition = self.touch(&to.queue, context).ok()?;
+        let partition = self.maintained_partition(&to.queue, context).ok()?;
         if published.size_bytes > partition.attributes.maximum_message_size as usize {
             return None;
         }

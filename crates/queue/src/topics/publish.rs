@@ -86,7 +86,7 @@ impl State {
                 }
             });
             let versions: Vec<Published> = versions.collect();
-            let view = View::of(&publication.message.content, self.cluster.rules);
+            let view = FilterView::of(&publication.message.content, self.cluster.rules);
             for (id, subscription) in &subscriptions {
                 if !view.is_wanted_by(subscription.filter.as_ref()) {
                     fan_out.note(*id, CopyResult::Filtered(Arc::clone(subscription)));
@@ -136,7 +136,7 @@ impl State {
                 && self.needs_full_channel(queue, group)
         };
         for publication in publications.iter().filter(|it| it.is_message()) {
-            let view = View::of(&publication.message.content, self.cluster.rules);
+            let view = FilterView::of(&publication.message.content, self.cluster.rules);
             let group = publication.message.message_group.as_deref();
             for (id, it) in subscriptions {
                 let mut queues = [&*it.queue]
@@ -173,7 +173,7 @@ impl State {
         content: &Content,
     ) -> Option<Vec<SubscriptionId>> {
         self.topics.find(topic).ok()?;
-        let view = View::of(content, self.cluster.rules);
+        let view = FilterView::of(content, self.cluster.rules);
         let mut recipients = self.recipients(topic);
         recipients.retain(|(_, it)| view.is_wanted_by(it.filter.as_ref()));
         Some(recipients.into_iter().map(|(id, _)| id).collect())
@@ -191,8 +191,8 @@ impl State {
         let all = self.topics.subscriptions_to(topic).map(|(_, it)| it);
         let candidates: Vec<_> = all.filter(|it| is_candidate(&it.queue)).cloned().collect();
         let messages = publications.iter().filter(|it| it.is_message());
-        let views = messages.map(|it| View::of(&it.message.content, self.cluster.rules));
-        let views: Vec<View<'p>> = views.collect();
+        let views = messages.map(|it| FilterView::of(&it.message.content, self.cluster.rules));
+        let views: Vec<FilterView<'p>> = views.collect();
         candidates.into_iter().filter_map(move |it| {
             let filter = it.filter.as_ref();
             let count = views.iter().filter(|it| it.is_wanted_by(filter)).count();
@@ -206,7 +206,7 @@ impl State {
         topic: &TopicKey,
         content: &Content,
     ) -> Vec<(SubscriptionId, Omission)> {
-        let view = View::of(content, self.cluster.rules);
+        let view = FilterView::of(content, self.cluster.rules);
         let omission = |id, it: &Subscription| {
             if it.queue.is_outbox() && self.topics.is_pending(topic, id) {
                 let is_email = self
@@ -278,16 +278,16 @@ fn deduplication_ids(
 }
 
 /// A message as seen by filter policies. It is parsed at most once, and only if there is a filter.
-struct View<'m> {
+struct FilterView<'m> {
     content: &'m Content,
     rules: RulesVersion,
     attributes: OnceCell<Message>,
     body: OnceCell<Option<Message>>,
 }
 
-impl View<'_> {
-    fn of(content: &Content, rules: RulesVersion) -> View<'_> {
-        View {
+impl FilterView<'_> {
+    fn of(content: &Content, rules: RulesVersion) -> FilterView<'_> {
+        FilterView {
             content,
             rules,
             attributes: OnceCell::new(),

@@ -159,8 +159,8 @@ impl State {
         called_at: Option<&str>,
         context: &Context<'_>,
     ) -> Reply<ContentLocation> {
-        let drawn = |ordinal| Identity::derived(context.nonce, context.ordinal, ordinal).id;
-        let (id, token) = (SubscriptionId(drawn(0).0), Token(drawn(1).0));
+        let random_id = |ordinal| Identity::derived(context.nonce, context.ordinal, ordinal).id;
+        let (id, token) = (SubscriptionId(random_id(0).0), Token(random_id(1).0));
         let now = self.clock.now();
         let outcome = self.topics.subscribe(topic, id, token, now, new)?;
         if let (Some(called_at), TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id)) =

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::subscriptions::check_topic;
-use super::{CONFIRMED_WITHIN, MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, Topics};
+use super::{MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, TOKEN_LIFETIME, Topics};
 use crate::ids::{SubscriptionId, TopicKey};
 use crate::time::Millis;
 use crate::topics::command::{Subscriber, TopicError};
@@ -28,12 +28,12 @@ impl Topics {
         token: Option<Token>,
         now: Millis,
     ) {
-        self.forget_ended(|ended| ended.at + CONFIRMED_WITHIN > now);
+        self.forget_ended(|ended| ended.at + TOKEN_LIFETIME > now);
         let Some(mut subscriber) = self.subscriber(topic, id) else {
             return;
         };
-        if let (Some(token), Some(server)) = (token, &mut subscriber.http_endpoint) {
-            Arc::make_mut(server).token = token;
+        if let (Some(token), Some(endpoint)) = (token, &mut subscriber.http_endpoint) {
+            Arc::make_mut(endpoint).token = token;
         }
         let is_kept = subscriber.http_endpoint.is_some() && subscriber.is_confirmed();
         if is_kept && self.ended.len() < MAX_HTTP_ENDPOINTS {
@@ -70,23 +70,24 @@ impl Topics {
         given: Confirmation,
         now: Millis,
     ) -> Result<(TopicKey, SubscriptionId), TopicError> {
-        self.forget_ended(|ended| ended.at + CONFIRMED_WITHIN > now);
-        let is_its = |server: &HttpEndpoint| server.token == token;
+        self.forget_ended(|ended| ended.at + TOKEN_LIFETIME > now);
+        let has_token = |endpoint: &HttpEndpoint| endpoint.token == token;
         let all = || self.ended.iter();
         let found = all().find(|(_, ended)| {
             ended
                 .subscriber
                 .http_endpoint
                 .as_deref()
-                .is_some_and(is_its)
+                .is_some_and(has_token)
         });
         let found = found.map(|(key, ended)| (key.clone(), ended.subscriber.clone()));
         let (key, before) = found.ok_or(TopicError::TokenIsUnknown)?;
         check_topic(of, &key.0)?;
-        let mut server = before.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
+        let mut endpoint = before.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
         let others = || self.subscribers_of(&key.0);
-        let is_this = |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == server.url);
-        if others().any(is_this) {
+        let has_same_url =
+            |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == endpoint.url);
+        if others().any(has_same_url) {
             // The endpoint was subscribed again, and was sent a token for that subscription.
             return Err(TopicError::TokenIsUnknown);
         }
@@ -97,8 +98,8 @@ impl Topics {
         }
         self.find_mut(&key.0)?.subscriptions += 1;
         self.ended.remove(&key);
-        Arc::make_mut(&mut server).confirmation.give(given);
-        self.http_endpoints.insert(key.clone(), server);
+        Arc::make_mut(&mut endpoint).confirmation.give(given);
+        self.http_endpoints.insert(key.clone(), endpoint);
         self.subscriptions.insert(key.clone(), before.subscription);
         if let Some(queue) = before.dead_letter_queue {
             self.dead_letter_queues.insert(key.clone(), queue);

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::{CONFIRMED_WITHIN, MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, Topics};
+use super::{MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, TOKEN_LIFETIME, Topics};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::time::Millis;
 use crate::topics::command::{
@@ -37,21 +37,21 @@ impl Topics {
 
     /// Whether a subscription waits for confirmation by its endpoint.
     pub(crate) fn is_pending(&self, topic: &TopicKey, id: SubscriptionId) -> bool {
-        let server = self.http_endpoints.get(&(topic.clone(), id));
-        server.is_some_and(|server| !server.confirmation.is_given())
+        let endpoint = self.http_endpoints.get(&(topic.clone(), id));
+        endpoint.is_some_and(|endpoint| !endpoint.confirmation.is_given())
     }
 
     /// The scheme of an HTTP subscription. `None` for queues.
     pub(crate) fn scheme_of(&self, topic: &TopicKey, id: SubscriptionId) -> Option<Scheme> {
-        let server = self.http_endpoints.get(&(topic.clone(), id));
-        server.map(|server| server.scheme())
+        let endpoint = self.http_endpoints.get(&(topic.clone(), id));
+        endpoint.map(|endpoint| endpoint.scheme())
     }
 
     /// All subscriptions of HTTP endpoints, to which the leader delivers.
     pub fn webhooks(&self) -> impl Iterator<Item = Subscriber> {
-        let servers = self.http_endpoints.iter();
-        let servers = servers.filter(|(_, it)| it.email_protocol().is_none());
-        servers.filter_map(|(key, _)| {
+        let endpoints = self.http_endpoints.iter();
+        let endpoints = endpoints.filter(|(_, it)| it.email_protocol().is_none());
+        endpoints.filter_map(|(key, _)| {
             let subscription = self.subscriptions.get(key)?;
             Some(self.described(key, subscription))
         })
@@ -101,19 +101,19 @@ impl Topics {
         };
         check_format(email, new.wanted.form.unwrap_or_default())?;
         let known = self.subscriptions_to(topic).find(|(id, known)| {
-            let server = || self.http_endpoints.get(&(topic.clone(), *id));
+            let endpoint = || self.http_endpoints.get(&(topic.clone(), *id));
             match &new.endpoint {
                 Endpoint::Queue(queue) => *known.queue == *queue,
                 Endpoint::Http(url) | Endpoint::Email(_, url) => {
-                    let is_it =
+                    let is_same_endpoint =
                         |it: &Arc<HttpEndpoint>| it.url == *url && it.email_protocol() == email;
-                    known.queue.is_outbox() && server().is_some_and(is_it)
+                    known.queue.is_outbox() && endpoint().is_some_and(is_same_endpoint)
                 }
             }
         });
         if let Some((id, known)) = known {
-            let is_alike = new.wanted.is_met_by(known);
-            return self.subscribe_again(topic, id, new, is_alike);
+            let is_matching = new.wanted.is_met_by(known);
+            return self.subscribe_again(topic, id, new, is_matching);
         }
         if count >= MAX_SUBSCRIPTIONS {
             return Err(TopicError::TooManySubscriptions);
@@ -140,13 +140,13 @@ impl Topics {
                         subscribed: 1,
                     },
                 };
-                let server = HttpEndpoint {
+                let endpoint = HttpEndpoint {
                     url: url.clone(),
                     token,
                     confirmation,
                     delivery_policy: new.delivery_policy.clone(),
                 };
-                self.http_endpoints.insert(key.clone(), Arc::new(server));
+                self.http_endpoints.insert(key.clone(), Arc::new(endpoint));
                 TopicOutcome::Pending(id)
             }
         };
@@ -160,26 +160,26 @@ impl Topics {
         Ok(outcome)
     }
 
-    /// Handles a Subscribe for an endpoint that is already subscribed. `is_alike` says whether its filter and format
+    /// Handles a Subscribe for an endpoint that is already subscribed. `is_matching` says whether its filter and format
     /// match.
     fn subscribe_again(
         &mut self,
         topic: &TopicKey,
         id: SubscriptionId,
         new: &NewSubscriber,
-        is_alike: bool,
+        is_matching: bool,
     ) -> Result<TopicOutcome, TopicError> {
         let key = (topic.clone(), id);
         let dead_letters = self.dead_letter_queues.get(&key);
-        let server = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
-        let policy = server.as_ref().and_then(|it| it.delivery_policy.as_ref());
-        let is_alike = is_alike
+        let endpoint = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
+        let policy = endpoint.as_ref().and_then(|it| it.delivery_policy.as_ref());
+        let is_matching = is_matching
             && (new.dead_letter_queue.is_none() || new.dead_letter_queue.as_ref() == dead_letters)
             && (new.delivery_policy.is_none() || new.delivery_policy.as_ref() == policy);
-        if !is_alike {
+        if !is_matching {
             return Err(TopicError::SubscriptionExists);
         }
-        match server.map(|server| &mut server.confirmation) {
+        match endpoint.map(|endpoint| &mut endpoint.confirmation) {
             Some(Confirmation::Awaited { subscribed, .. }) => {
                 *subscribed = subscribed.saturating_add(1);
                 Ok(TopicOutcome::Pending(id))
@@ -193,15 +193,15 @@ impl Topics {
 
     /// Ends subscriptions that were not confirmed within two days.
     fn forget_unconfirmed(&mut self, now: Millis) {
-        let servers = self.http_endpoints.iter();
-        let silent = servers.filter(|(_, server)| match server.confirmation {
+        let endpoints = self.http_endpoints.iter();
+        let expired = endpoints.filter(|(_, endpoint)| match endpoint.confirmation {
             Confirmation::Awaited { since, .. } | Confirmation::AwaitedByEmail { since, .. } => {
-                since + CONFIRMED_WITHIN <= now
+                since + TOKEN_LIFETIME <= now
             }
             Confirmation::Given | Confirmation::GivenBy { .. } => false,
         });
-        let silent: Vec<_> = silent.map(|(key, _)| key.clone()).collect();
-        for (topic, id) in silent {
+        let expired: Vec<_> = expired.map(|(key, _)| key.clone()).collect();
+        for (topic, id) in expired {
             self.unsubscribe(&topic, id);
         }
     }
@@ -211,11 +211,11 @@ impl Topics {
         let current = self
             .http_endpoints
             .iter()
-            .map(|(key, server)| (key, Some(server)));
+            .map(|(key, endpoint)| (key, Some(endpoint)));
         let ended = self.ended.iter();
         let ended = ended.map(|(key, ended)| (key, ended.subscriber.http_endpoint.as_ref()));
         let mut all = current.chain(ended);
-        let found = all.find(|(_, server)| server.is_some_and(|it| it.accepts(token)));
+        let found = all.find(|(_, endpoint)| endpoint.is_some_and(|it| it.accepts(token)));
         found.map(|((topic, _), _)| topic)
     }
 
@@ -229,14 +229,14 @@ impl Topics {
         now: Millis,
     ) -> Result<(TopicKey, SubscriptionId), TopicError> {
         self.forget_unconfirmed(now);
-        let servers = || self.http_endpoints.iter();
-        let found = servers().find(|(_, server)| server.accepts(token));
+        let endpoints = || self.http_endpoints.iter();
+        let found = endpoints().find(|(_, endpoint)| endpoint.accepts(token));
         let Some(key) = found.map(|(key, _)| key.clone()) else {
             return self.resubscribe(of, token, given, now);
         };
         check_topic(of, &key.0)?;
-        if let Some(server) = self.http_endpoints.get_mut(&key) {
-            Arc::make_mut(server).confirmation.give(given);
+        if let Some(endpoint) = self.http_endpoints.get_mut(&key) {
+            Arc::make_mut(endpoint).confirmation.give(given);
         }
         Ok(key)
     }
@@ -260,11 +260,11 @@ impl Topics {
         let key = (topic.clone(), id);
         self.dead_letter_queues.remove(&key);
         self.subscriptions.remove(&key);
-        let server = self.http_endpoints.remove(&key);
+        let endpoint = self.http_endpoints.remove(&key);
         if self.ended.get(&key).is_none() {
             self.called_at.remove(&key);
         }
-        server.map(|_| QueueKey::outbox(topic, id))
+        endpoint.map(|_| QueueKey::outbox(topic, id))
     }
 
     /// Stores the URL at which the client reached the service when it subscribed an HTTP endpoint.
@@ -316,10 +316,10 @@ impl Topics {
                 self.dead_letter_queues.remove(&key);
             }
             SubscriptionChange::DeliveryPolicy(policy) => {
-                let server = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
-                let server = server.filter(|_| email.is_none());
-                let server = server.ok_or(TopicError::NoHttpEndpoint)?;
-                server.delivery_policy.clone_from(policy);
+                let endpoint = self.http_endpoints.get_mut(&key).map(Arc::make_mut);
+                let endpoint = endpoint.filter(|_| email.is_none());
+                let endpoint = endpoint.ok_or(TopicError::NoHttpEndpoint)?;
+                endpoint.delivery_policy.clone_from(policy);
             }
         }
         Ok(())
@@ -379,8 +379,8 @@ fn check_format(email: Option<EmailProtocol>, format: DeliveryFormat) -> Result<
 }
 
 fn check_dead_letter_queue(queue: &QueueKey, dead_letters: &QueueKey) -> Result<(), TopicError> {
-    let is_alike = queue.is_fifo() == dead_letters.is_fifo();
-    is_alike
+    let is_matching = queue.is_fifo() == dead_letters.is_fifo();
+    is_matching
         .then_some(())
         .ok_or(TopicError::DeadLetterQueueOfOtherType)
 }

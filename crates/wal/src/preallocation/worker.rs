@@ -16,11 +16,11 @@ use super::removals::Removals;
 use super::{Blocks, Contents, File, Job, OnFullDisk, Preparation};
 use crate::error::DiskError;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
-use crate::segment_file::{Prepared, ZEROS, fill_with_zeros};
+use crate::segment_file::{Prepared, ZERO_CHUNK_BYTES, fill_with_zeros};
 use crate::stats::Stats;
 
 /// The pause before another attempt to prepare a segment if the disk is full.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Does the submitted work, one job after the other.
 pub(super) struct Worker<W> {
@@ -37,24 +37,24 @@ impl<W: World> Worker<W> {
         while let Some(job) = self.next_job(&mut queue, &mut waiting, &mut removals).await {
             match job {
                 // The writer may have stopped, or submitted another job instead.
-                Job::Prepare(wanted) if wanted.reply.is_closed() => {}
-                Job::Prepare(wanted) => {
-                    let path = self.directory.join(wanted.id.unfinished_name());
-                    let prepared = self.prepare(&path, &wanted).await;
+                Job::Prepare(preparation) if preparation.reply.is_closed() => {}
+                Job::Prepare(preparation) => {
+                    let path = self.directory.join(preparation.id.unfinished_name());
+                    let prepared = self.prepare(&path, &preparation).await;
                     let lacks_space = prepared.as_ref().is_err_and(is_lack_of_space);
-                    let is_news = self.stats.note_attempt(wanted.id, lacks_space);
-                    if lacks_space && wanted.on_full_disk == OnFullDisk::Wait {
-                        if is_news {
-                            let segment = wanted.id.0;
+                    let has_changed = self.stats.note_attempt(preparation.id, lacks_space);
+                    if lacks_space && preparation.on_full_disk == OnFullDisk::Wait {
+                        if has_changed {
+                            let segment = preparation.id.0;
                             tracing::warn!(
                                 segment,
                                 "the disk is full: waiting for space for a segment"
                             );
                         }
-                        waiting.push_back(Job::Prepare(wanted));
+                        waiting.push_back(Job::Prepare(preparation));
                     } else {
                         let failed = |source| DiskError::new(&path, source);
-                        let _ = wanted.reply.send(prepared.map_err(failed));
+                        let _ = preparation.reply.send(prepared.map_err(failed));
                     }
                 }
                 Job::Remove { id } => removals.add(id),
@@ -92,7 +92,7 @@ impl<W: World> Worker<W> {
             match (removals.due_in(), waiting.is_empty()) {
                 (None, true) => return queue.recv().await,
                 (None, false) => {
-                    let next = timeout(RETRY, queue.recv()).await;
+                    let next = timeout(RETRY_PAUSE, queue.recv()).await;
                     return next.unwrap_or_else(|_| waiting.pop_front());
                 }
                 (Some(due), true) if !due.is_zero() => {
@@ -137,12 +137,12 @@ impl<W: World> Worker<W> {
     async fn prepare(
         &self,
         path: &Path,
-        wanted: &Preparation<File<W>>,
+        preparation: &Preparation<File<W>>,
     ) -> io::Result<Prepared<File<W>>> {
         let disk = self.world.disk();
-        let (header, contents) = match &wanted.contents {
+        let (header, contents) = match &preparation.contents {
             Contents::Header => {
-                let header = SegmentHeader::new(wanted.id, self.world.random());
+                let header = SegmentHeader::new(preparation.id, self.world.random());
                 (header, header.encode())
             }
             Contents::Copy {
@@ -161,9 +161,9 @@ impl<W: World> Worker<W> {
             }
             opened => opened?,
         };
-        let length = wanted.length;
+        let length = preparation.length;
         let filled = async {
-            let allocated = match wanted.blocks {
+            let allocated = match preparation.blocks {
                 Blocks::Written => false,
                 Blocks::Allocated => allocate(&file, length).await?,
             };
@@ -200,7 +200,7 @@ async fn write_zeros(file: &impl DiskFile, length: u64) -> io::Result<()> {
     let mut end = 0;
     while end < length {
         let start = end;
-        end = length.min(start + ZEROS as u64);
+        end = length.min(start + ZERO_CHUNK_BYTES as u64);
         fill_with_zeros(file, start, end).await?;
         // Each chunk is synced by itself. One sync at the end would delay the syncs of the log by a tenth of a second.
         file.sync_data().await?;

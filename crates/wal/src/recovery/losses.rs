@@ -79,7 +79,7 @@ impl Losses {
     pub(super) fn marked_length(&self, header: SegmentHeader) -> Option<u64> {
         let marked = self.mark.iter().map(|mark| &mark.segment);
         let mut marked = marked.chain(&self.earlier);
-        Some(marked.find(|it| it.header.stands_for(header))?.length)
+        Some(marked.find(|it| it.header.describes(header))?.length)
     }
 
     /// Adds a damaged place.
@@ -90,7 +90,7 @@ impl Losses {
             kind,
             is_known: false,
         };
-        damage.is_known = self.known_damage.contains(&place_of(&damage));
+        damage.is_known = self.known_damage.contains(&location_of(&damage));
         self.damage.push(damage);
     }
 
@@ -106,7 +106,7 @@ impl Losses {
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
         if self.damage.iter().all(|it| it.segment != header.id) {
             let before = self.earlier.len();
-            self.earlier.retain(|it| !it.header.stands_for(header));
+            self.earlier.retain(|it| !it.header.describes(header));
             self.is_restored |= self.earlier.len() < before;
         }
     }
@@ -169,7 +169,11 @@ impl Losses {
 
     /// The damaged places in segments that still exist, for the next mark.
     pub(super) fn known_damage(&self, exists: impl Fn(SegmentId) -> bool) -> Vec<(SegmentId, u64)> {
-        let new = self.damage.iter().filter(|it| !it.is_known).map(place_of);
+        let new = self
+            .damage
+            .iter()
+            .filter(|it| !it.is_known)
+            .map(location_of);
         let all = self.known_damage.iter().copied().chain(new);
         all.filter(|(id, _)| exists(*id))
             .take(MAX_KNOWN_DAMAGE)
@@ -220,7 +224,7 @@ impl SinceLoss {
 
 /// The segment and offset at which the next start will find this damage. A missing or very short file gets a new header,
 /// so its damage then begins after that.
-fn place_of(damage: &DamagedWrite) -> (SegmentId, u64) {
+fn location_of(damage: &DamagedWrite) -> (SegmentId, u64) {
     let offset = match damage.kind {
         DamageKind::Truncated | DamageKind::Missing => damage.offset.max(RECORDS_START),
         DamageKind::Unreadable => damage.offset,

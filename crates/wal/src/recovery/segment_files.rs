@@ -120,7 +120,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let (file, length, begin) = load.await.map_err(self.error(id))?;
         let marked = marked.filter(|header| header.id == id);
         let (header, header_is_intact) = match (SegmentHeader::decode(id, &begin), marked) {
-            (Ok((found, _)), Some(marked)) if !marked.stands_for(found) => {
+            (Ok((found, _)), Some(marked)) if !marked.describes(found) => {
                 return Err(OpenError::ForeignSegment { path });
             }
             (Ok(decoded), _) => decoded,

@@ -16,10 +16,7 @@ pub(super) enum PackedKey {
     /// Any other deduplication id without a message group.
     Id(Box<str>),
     /// The name of the message group in the first `group_bytes` of `text`, followed by the deduplication id.
-    InGroup {
-        text: Box<str>,
-        group_bytes: u32,
-    },
+    InGroup { text: Box<str>, group_bytes: u32 },
 }
 
 impl PackedKey {

@@ -57,7 +57,7 @@ impl Page {
     }
 
     /// Whether the page is consistent and not empty.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_consistent(&self) -> bool {
         self.occupied != 0 && self.messages.len() == self.occupied.count_ones() as usize
     }
 

@@ -66,7 +66,7 @@ pub(crate) struct PackedMessages {
 }
 
 /// The index, from 1, of a shared value in a list, to which it is added if it is missing. Returns 0 for `None`.
-fn place_in<T: ?Sized>(list: &mut Vec<Arc<T>>, value: Option<&Arc<T>>) -> u64 {
+fn index_in<T: ?Sized>(list: &mut Vec<Arc<T>>, value: Option<&Arc<T>>) -> u64 {
     let Some(value) = value else {
         return 0;
     };
@@ -78,8 +78,8 @@ fn place_in<T: ?Sized>(list: &mut Vec<Arc<T>>, value: Option<&Arc<T>>) -> u64 {
     at as u64 + 1
 }
 
-fn at_place<T: ?Sized>(list: &[Arc<T>], place: u64) -> Option<Arc<T>> {
-    list.get(usize::try_from(place.checked_sub(1)?).ok()?)
+fn at_index<T: ?Sized>(list: &[Arc<T>], index: u64) -> Option<Arc<T>> {
+    list.get(usize::try_from(index.checked_sub(1)?).ok()?)
         .cloned()
 }
 
@@ -129,8 +129,8 @@ impl PackedMessages {
                 Visibility::InFlight { until } => (3, since_sent(until)),
                 Visibility::DelayedByQueue => (4, 0),
             };
-            row[GROUP] = place_in(&mut groups, message.group());
-            row[SOURCE] = place_in(&mut sources, message.dead_letter_source());
+            row[GROUP] = index_in(&mut groups, message.group());
+            row[SOURCE] = index_in(&mut sources, message.dead_letter_source());
             if let Some(id) = message.dead_letter_id() {
                 row[FLAGS] |= HAS_DEAD_LETTER_ID;
                 put_id(&mut row, DEAD_LETTER_ID, id.0 ^ message.id().0);
@@ -141,8 +141,8 @@ impl PackedMessages {
                 row[HISTORY_TIME] = since_sent(history.sent_at);
             }
             if let Some(notification) = message.notification() {
-                row[ORIGIN] = place_in(&mut origins, Some(&notification.origin));
-                row[HEADING] = place_in(&mut headings, notification.heading.as_ref());
+                row[ORIGIN] = index_in(&mut origins, Some(&notification.origin));
+                row[HEADING] = index_in(&mut headings, notification.heading.as_ref());
                 let id = u128::from_le_bytes(notification.id);
                 put_id(&mut row, NOTIFICATION_ID, id);
                 row[PUBLISHED_AT] = since_sent(notification.published_at);
@@ -171,7 +171,7 @@ impl PackedMessages {
             secret: row[SECRET],
         };
         let content = content_of([row[INDEX], row[OFFSET], row[LENGTH]]);
-        let group = at_place(&self.groups, row[GROUP]);
+        let group = at_index(&self.groups, row[GROUP]);
         let mut message = StoredMessage::new(Millis(row[SENT_AT]), identity, content, group);
         message.first_received_at = time(FIRST_RECEIVED_AT);
         message.last_received_at = time(LAST_RECEIVED_AT);
@@ -184,7 +184,7 @@ impl PackedMessages {
             3 => Visibility::InFlight { until },
             _ => Visibility::DelayedByQueue,
         });
-        if let Some(source) = at_place(&self.sources, row[SOURCE]) {
+        if let Some(source) = at_index(&self.sources, row[SOURCE]) {
             message.set_dead_letter_source(source);
         }
         if row[FLAGS] & HAS_DEAD_LETTER_ID != 0 {
@@ -196,12 +196,12 @@ impl PackedMessages {
                 sent_at: time(HISTORY_TIME),
             });
         }
-        if let Some(origin) = at_place(&self.origins, row[ORIGIN]) {
+        if let Some(origin) = at_index(&self.origins, row[ORIGIN]) {
             message.set_notification(StoredNotification {
                 origin,
                 id: id(NOTIFICATION_ID).to_le_bytes(),
                 published_at: time(PUBLISHED_AT),
-                heading: at_place(&self.headings, row[HEADING]),
+                heading: at_index(&self.headings, row[HEADING]),
             });
         }
         if row[FLAGS] & HAS_EMPTY_FIELDS != 0 {
