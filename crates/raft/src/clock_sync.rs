@@ -386,6 +386,10 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
 fn median(walls: impl Iterator<Item = Millis>) -> Millis {
     let mut walls: Vec<Millis> = walls.collect();
     walls.sort_unstable();
+    debug_assert!(
+        !walls.is_empty(),
+        "there is at least the sample of this node"
+    );
     let middle = walls.len().saturating_sub(1) / 2;
     walls.get(middle).copied().unwrap_or_default()
 }

@@ -312,6 +312,7 @@ impl DiskTimes {
             notes.sent.retain(|peer, _| is_member(peer));
             notes.heard.retain(|peer, _| is_member(peer));
             let confirmed = notes.sent(peer).confirmed;
+            debug_assert!(confirmed < latest, "disk times only increase");
             notes.sent.insert(peer, ReportedTime { confirmed, latest });
         })
         .await?;

@@ -142,8 +142,8 @@ where
         rpc_id: 0,
         content: FrameContent::Greeting(answer.encode()),
     };
-    // The queue is empty, so this cannot fail.
-    let _ = frames.try_send(answer);
+    let is_queued = frames.try_send(answer).is_ok();
+    debug_assert!(is_queued, "the queue of a new connection is empty");
     let from = greeting.from;
     let peers = &server.peers;
     let renew = |request| async move {

@@ -121,6 +121,10 @@ impl StateMachine {
         let mut next = applied_index(&self.applied).map_or(0, |last| last + 1);
         while next <= through {
             for entry in self.log.step(next..through + 1).await? {
+                debug_assert_eq!(
+                    entry.log_id.index, next,
+                    "entries are read from the log without gaps"
+                );
                 self.apply_and_notify(entry, None).await?;
                 next += 1;
             }

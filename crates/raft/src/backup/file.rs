@@ -151,6 +151,10 @@ impl BackupWriter {
         codec::encode_into(record, &mut bytes);
         let (header, content) = bytes[start..].split_at_mut(RECORD_HEADER_BYTES);
         self.checksum = crc32c::crc32c_append(self.checksum, content);
+        debug_assert!(
+            content.len() <= MAX_RECORD_BYTES,
+            "a longer record cannot be read again"
+        );
         let length = u32::try_from(content.len()).unwrap_or(u32::MAX);
         header[..4].copy_from_slice(&length.to_le_bytes());
         header[4..].copy_from_slice(&self.checksum.to_le_bytes());

@@ -139,6 +139,10 @@ impl Backlog {
         if may_be_refused && !self.is_in_time(finish, previous.is_none()) {
             return refuse(request);
         }
+        debug_assert!(
+            previous.is_none_or(|it| it <= finish),
+            "the requests of a flow keep their order"
+        );
         self.flows.insert(flow.clone(), finish);
         self.size += request.size;
         self.arrivals += 1;
@@ -160,6 +164,15 @@ impl Backlog {
         if self.flows.get(&queued.flow) == Some(&finish) {
             self.flows.remove(&queued.flow);
         }
+        debug_assert_eq!(
+            self.flows.is_empty(),
+            self.queued.is_empty(),
+            "exactly the flows with waiting requests have a finish time"
+        );
+        debug_assert!(
+            !self.queued.is_empty() || self.size == Size::default(),
+            "an empty backlog has no size"
+        );
         Some(queued.request)
     }
 
@@ -203,6 +216,10 @@ impl Backlog {
         if is_injected(Bug::OverloadNotRefused) {
             return usize::MAX;
         }
+        debug_assert!(
+            tenths <= TENTHS_TO_STAY,
+            "a part of the timeout is left as a margin"
+        );
         let tenth = self.request_timeout / 10;
         let left = (tenth * tenths).saturating_sub(self.commit_time + waited);
         // Always allow a tenth of the timeout: if a stall has used up the time, a short backlog is no reason to

@@ -184,6 +184,10 @@ impl PendingBatch {
         &mut self,
         visible_messages: impl Fn(&QueueKey) -> u64,
     ) -> PendingBatch {
+        debug_assert!(
+            self.postponed <= self.requests.len(),
+            "postponed requests stay in the batch until its next entry"
+        );
         let all = std::mem::take(self);
         let consumers = all.requests.iter().filter(|it| consumes(&it.request));
         if 2 * consumers.count() < all.requests.len() - all.postponed {
@@ -335,6 +339,10 @@ impl InFlight {
                 self.commit_time =
                     (self.commit_time * (COMMIT_TIME_SMOOTHING - 1) + took) / COMMIT_TIME_SMOOTHING;
                 self.size -= entry.size;
+                debug_assert!(
+                    total_in_flight.work() >= entry.size.work(),
+                    "the work in flight includes the entry itself"
+                );
                 if entry.is_committed {
                     self.window.committed(
                         entry.at,

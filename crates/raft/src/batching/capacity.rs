@@ -149,6 +149,7 @@ impl Window {
         self.progressed = now;
         self.recent.rotate_right(1);
         self.recent[0] = took;
+        debug_assert!(self.work >= MIN_WINDOW, "the window never closes");
         let target = self.target();
         self.used = if took > target {
             0
@@ -263,6 +264,10 @@ impl Throughput {
         if now - *since < period {
             return false;
         }
+        debug_assert!(
+            self.periods.len() <= *PERIODS.end(),
+            "with more periods, the rate would count as unknown"
+        );
         if self.periods.len() == *PERIODS.end() {
             self.periods.pop_front();
         }

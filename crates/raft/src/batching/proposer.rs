@@ -114,6 +114,11 @@ impl Pipeline {
                 if requests.is_empty() {
                     continue;
                 }
+                debug_assert_eq!(
+                    requests.len(),
+                    replies.len(),
+                    "each request has a sender for its reply"
+                );
                 let (nonce, draw) = random_parts(&random, &requests);
                 let batch = Batch {
                     stamp,

@@ -72,6 +72,12 @@ impl AddAssign for Size {
 
 impl SubAssign for Size {
     fn sub_assign(&mut self, other: Size) {
+        debug_assert!(
+            self.requests >= other.requests
+                && self.bytes >= other.bytes
+                && self.copies >= other.copies,
+            "only a size that was added is subtracted"
+        );
         self.requests -= other.requests;
         self.bytes -= other.bytes;
         self.copies -= other.copies;

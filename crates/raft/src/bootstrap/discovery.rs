@@ -127,6 +127,10 @@ impl Discovery {
             if let (Next::CatchUp(_), Some(source)) = (next, source_among(&answers)) {
                 self.own_cluster_id().adopt(source);
             }
+            debug_assert!(
+                !matches!(next, Next::CatchUp(_)) || !answers.is_empty(),
+                "a node catches up only with a peer that has answered"
+            );
             match next {
                 Next::CatchUp(until) if is_empty && !is_cluster => {
                     tracing::info!(group = self.group.0, "receiving a copy of a queue group");

@@ -50,6 +50,10 @@ impl Estimate {
     /// Slews towards the wall clock, and returns the stamp.
     pub(super) fn stamp(&mut self, elapsed: Duration, wall: Duration) -> Duration {
         let now = self.at(elapsed);
+        debug_assert!(
+            now >= self.latest,
+            "the estimate is never before the latest stamp"
+        );
         let max_slew = now.saturating_sub(self.latest).min(MAX_SLEW_INTERVAL) / SLEW_DIVISOR;
         self.latest = wall.clamp(now.saturating_sub(max_slew), now.saturating_add(max_slew));
         self.set(self.latest, elapsed);

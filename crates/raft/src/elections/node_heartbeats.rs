@@ -55,6 +55,7 @@ impl NodeHeartbeats {
     /// The next multiple of `beats` heartbeat intervals since the node's start. All groups use the same times, so the
     /// node wakes up once, and each peer gets one packet.
     pub(crate) fn next(&self, beats: u64) -> Instant {
+        debug_assert!(beats > 0, "an interval has at least one heartbeat");
         let interval = beats * millis(HEARTBEAT_INTERVAL.get());
         let passed = millis(self.started.elapsed()) / interval;
         self.started + Duration::from_millis((passed + 1) * interval)

@@ -118,6 +118,10 @@ pub(crate) fn encode_frame(frame: &Frame, offset: u64, into: &mut Vec<u8>) {
     into.extend([0; FRAME_HEADER_BYTES]);
     codec::encode_into(frame, into);
     let (header, content) = into[start..].split_at_mut(FRAME_HEADER_BYTES);
+    debug_assert!(
+        content.len() <= FRAME_LIMIT,
+        "a longer frame cannot be read again"
+    );
     let length = u32::try_from(content.len()).unwrap_or(u32::MAX);
     header[..4].copy_from_slice(&length.to_le_bytes());
     header[4..].copy_from_slice(&checksum(offset, content).to_le_bytes());

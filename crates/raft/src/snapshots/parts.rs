@@ -154,6 +154,10 @@ async fn read_contents(
     repair: Option<&ContentRepair>,
     locations: &[ContentLocation],
 ) -> Result<Vec<EntryContents>, SnapshotError> {
+    debug_assert!(
+        locations.is_sorted(),
+        "the receiver resumes after the last entry that it has got"
+    );
     let mut entries: Vec<EntryContents> = Vec::new();
     for (location, read) in locations.iter().zip(log.contents(locations).await) {
         let bytes = match (read.ok().filter(|bytes| entry::is_content(bytes)), repair) {

@@ -255,6 +255,15 @@ fn to_rewrite(
     found: Vec<ReadBody>,
 ) -> (Vec<(u64, Vec<Part>)>, bool) {
     let mut kept: Vec<(u64, Vec<Part>)> = Vec::new();
+    debug_assert_eq!(
+        locations.len(),
+        found.len(),
+        "a body without a result would be dropped from its entry"
+    );
+    debug_assert!(
+        locations.is_sorted(),
+        "a second record for an entry would replace the first"
+    );
     let mut lacking = BTreeSet::new();
     for (location, found) in locations.iter().zip(found) {
         let (index, offset) = (location.index, location.offset);

@@ -80,6 +80,10 @@ impl ContentRepair {
 
     /// Filters sorted `locations` down to the bodies that messages still use. Scans all messages.
     pub(crate) fn wanted_among(&self, locations: LocationList) -> LocationList {
+        debug_assert!(
+            locations.iter().is_sorted(),
+            "both lists are walked in the order of the log"
+        );
         let wanted = self.wanted_in_entries(locations.iter());
         let mut wanted = wanted.into_iter().peekable();
         let among = locations.into_iter().filter(|location| {
@@ -230,6 +234,7 @@ impl ContentRepair {
         entry: &[ContentLocation],
         fetched: &Restored,
     ) -> Option<(u64, Vec<Part>)> {
+        debug_assert!(!entry.is_empty(), "an entry is named by its bodies");
         let index = entry.first()?.index;
         if self.log.purged_index() < Some(index) {
             return None;
@@ -251,6 +256,10 @@ impl ContentRepair {
 
 /// Splits sorted locations into those of each entry.
 fn by_entry(locations: &[ContentLocation]) -> impl Iterator<Item = &[ContentLocation]> {
+    debug_assert!(
+        locations.is_sorted(),
+        "the bodies of one entry follow each other"
+    );
     locations.chunk_by(|one, next| one.index == next.index)
 }
 

@@ -132,6 +132,10 @@ pub(crate) struct Locations {
 
 impl Locations {
     fn number(&mut self) -> u64 {
+        debug_assert!(
+            self.at < self.block.len(),
+            "no location is split between two blocks"
+        );
         let (mut number, mut shift) = (0, 0);
         loop {
             let byte = self.block[self.at];
@@ -280,6 +284,7 @@ impl Iterator for Merge {
             if let Some(next) = self.runs[at].next() {
                 self.heads.push(Reverse((next, at)));
             }
+            debug_assert!(self.last <= Some(location), "only sorted lists are merged");
             if self.last.replace(location) != Some(location) {
                 return Some(location);
             }

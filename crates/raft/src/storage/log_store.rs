@@ -233,6 +233,7 @@ impl LogStore {
                 *content = read.next();
             }
         }
+        debug_assert!(!contents.iter().any(Option::is_none), "a read is missing");
         contents.into_iter().flatten().collect()
     }
 

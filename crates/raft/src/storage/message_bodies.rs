@@ -53,6 +53,11 @@ impl MessageBodies {
         for (at, read) in self.log.contents(locations).await.into_iter().enumerate() {
             contents.push(decoded(read).map_err(|it| problems.push((at, it))).ok());
         }
+        debug_assert_eq!(
+            contents.len(),
+            locations.len(),
+            "each location has a result"
+        );
         let mut complete = Ok(());
         if problems.is_empty() {
             return (contents, complete);

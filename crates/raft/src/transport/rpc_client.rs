@@ -153,6 +153,7 @@ impl RpcClient {
 
     fn register(&self, replies: ReplySink) -> u64 {
         let rpc_id = self.next_rpc_id.fetch_add(1, Ordering::Relaxed);
+        debug_assert!(rpc_id != 0, "id 0 is for the connection itself");
         self.pending.locked().insert(rpc_id, replies);
         rpc_id
     }

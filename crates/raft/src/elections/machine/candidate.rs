@@ -83,6 +83,10 @@ impl Machine {
     }
 
     fn ask(&mut self, view: &View, service: Service, request: VoteRequest) -> (Phase, Action) {
+        debug_assert!(
+            matches!(service, Service::PreVote | Service::Vote),
+            "a candidate asks only for pre-votes and votes"
+        );
         let tally = Tally {
             service,
             request: request.clone(),
@@ -142,6 +146,7 @@ impl Machine {
     /// Takes over after a majority has voted for this node. The round is lost instead if the node has meanwhile voted
     /// in a later term, or has heard a leader, which may still serve reads under the lease that this node has granted.
     fn on_votes(&mut self, view: &View, tally: Tally) -> (Phase, Action) {
+        debug_assert_eq!(tally.service, Service::Vote, "pre-votes elect nobody");
         let vote = tally.request.vote;
         if next_vote(view) != vote || self.last_heard >= tally.since {
             return self.lose(view, Service::Vote);

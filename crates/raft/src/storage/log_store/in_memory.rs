@@ -101,11 +101,23 @@ impl Log {
         } else {
             self.first = entry.log_id.index;
         }
+        debug_assert!(
+            self.proposed
+                .back()
+                .is_none_or(|it| *it < entry.log_id.index),
+            "the proposed entries are in order"
+        );
         // The stored vote tells whether this node leads: openraft stores a leader's vote before the first of its
         // entries.
         if self.vote.is_none_or(|vote| vote.leader_id.voted_for == me) {
             self.proposed.push_back(entry.log_id.index);
         }
+        debug_assert!(
+            self.tail
+                .back()
+                .is_none_or(|it| it.log_id.index + 1 == entry.log_id.index),
+            "the entries in memory reach to the end of the log"
+        );
         self.tail_bytes += memory_bytes(&entry);
         self.extend_to(entry.log_id);
         self.tail.push_back(entry);
@@ -124,6 +136,10 @@ impl Log {
     /// after the last durable entry.
     pub(super) fn became_durable(&mut self, until: u64, truncations: u64) -> u64 {
         if truncations == self.truncations {
+            debug_assert!(
+                until <= self.next_index(),
+                "only a truncation shortens the log"
+            );
             self.durable_until = self.durable_until.max(until);
             self.shorten_tail();
         }
@@ -146,6 +162,11 @@ impl Log {
             self.tail_bytes -= memory_bytes(first);
             self.tail.pop_front();
         }
+        debug_assert_eq!(
+            self.tail.is_empty(),
+            self.tail_bytes == 0,
+            "`tail_bytes` counts the entries in memory"
+        );
     }
 
     /// Describes the entries after `last` for a recording, at most [`MAX_DESCRIBED`]. An entry that is only on disk has
@@ -206,6 +227,10 @@ impl Log {
 
     /// Reads entries in memory from `from` on, at least one and up to `limit` bytes.
     pub(super) fn read_tail(&self, from: u64, until: u64, limit: usize) -> Vec<LogEntry> {
+        debug_assert!(
+            from >= until || self.get(from).is_some(),
+            "the caller has checked that the entry is in memory"
+        );
         let mut bytes = 0;
         (from..until)
             .map_while(|index| self.get(index))

@@ -69,6 +69,7 @@ impl LogStore {
             let missing = format!("the committed entry {} is not in the log", entries.start);
             return Err(io::Error::other(missing));
         }
+        debug_assert_eq!(read[0].log_id.index, entries.start, "a step skips no entry");
         Ok(read)
     }
 }
