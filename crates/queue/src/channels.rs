@@ -180,6 +180,10 @@ impl Channels {
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
         channel.copy_bytes += item.content().map_or(item.size_bytes(), |_| 0);
+        debug_assert!(
+            channel.items.get(&channel.next).is_none(),
+            "the number of an item is new"
+        );
         channel.items.insert(channel.next, item);
         channel.next += 1;
         channel.next
@@ -192,9 +196,17 @@ impl Channels {
         if number >= end && !is_injected(Bug::ChannelSkips) {
             return None;
         }
+        debug_assert!(
+            channel.items.first().is_none_or(|(it, _)| *it == number),
+            "the numbers of items have no gaps"
+        );
         let item = channel.items.remove(&number)?;
         channel.bytes -= item.size_bytes();
         channel.copy_bytes -= item.content().map_or(item.size_bytes(), |_| 0);
+        debug_assert!(
+            channel.copy_bytes <= channel.bytes,
+            "copies are a part of the items"
+        );
         self.count(to, &item, -1);
         self.memory.subtract(item.memory_bytes());
         Some((number, item))

@@ -369,7 +369,13 @@ impl Messages {
                 self.delayed_by_queue.remove(key);
                 false
             }
-            Visibility::InFlight { until } => self.in_flight.remove(&(until, key)),
+            Visibility::InFlight { until } => {
+                debug_assert!(
+                    self.in_flight.contains(&(until, key)),
+                    "the timeout is indexed"
+                );
+                self.in_flight.remove(&(until, key))
+            }
         };
         match &mut self.order {
             Order::Standard(order) => {
@@ -408,7 +414,8 @@ impl Messages {
         if self.keeps_its_age(&message) {
             self.dead_letters_by_age.remove(key, &self.by_key);
         } else {
-            self.by_arrival.remove(key);
+            let was_listed = self.by_arrival.remove(key);
+            debug_assert!(was_listed, "every message is in an index by age");
         }
         let group = message.group();
         match message.visibility() {

@@ -200,6 +200,10 @@ impl EntryIndex {
 
     /// Adds a segment from its summary, after all earlier segments.
     pub(crate) fn note_summary(&mut self, id: SegmentId, summary: Summary) {
+        debug_assert!(
+            self.segments.contains_key(&id),
+            "a segment is added before its summary"
+        );
         let Some(segment) = self.segments.get_mut(&id) else {
             return;
         };
@@ -321,6 +325,10 @@ impl GroupIndex {
     /// Adds a run after all others.
     fn begin_run(&mut self, first: u64, run: Run) {
         if let Some(mut previous) = self.runs.last_entry() {
+            debug_assert!(
+                *previous.key() + previous.get().offsets.len() as u64 <= first,
+                "runs do not overlap"
+            );
             previous.get_mut().trim();
         }
         self.runs.insert(first, run);

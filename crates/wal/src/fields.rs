@@ -12,6 +12,7 @@ pub(crate) fn put_u64(into: &mut Vec<u8>, number: u64) {
 }
 
 pub(crate) fn put_count(into: &mut Vec<u8>, count: usize) {
+    debug_assert!(u32::try_from(count).is_ok(), "a count fits into 32 bits");
     // Summaries and end marks are smaller than 4 GiB, and each counted item takes at least a byte, so the count fits.
     put_u32(into, u32::try_from(count).unwrap_or(u32::MAX));
 }

@@ -93,6 +93,11 @@ impl<F> OpenFiles<F> {
 
     /// Closes the file of a removed segment.
     pub(crate) fn close(&mut self, id: SegmentId) {
+        debug_assert_ne!(
+            self.current,
+            Some(id),
+            "the current segment is never removed"
+        );
         if self.files.remove(&id).is_some() {
             self.clock.retain(|open| *open != id);
         }
@@ -106,6 +111,7 @@ impl<F> OpenFiles<F> {
             && let Some(next) = self.clock.pop_front()
         {
             let open = self.files.get(&next);
+            debug_assert!(open.is_some(), "each file in the queue is open");
             if next == id || open.is_some_and(|open| open.was_read.swap(false, Ordering::Relaxed)) {
                 self.clock.push_back(next);
             } else {

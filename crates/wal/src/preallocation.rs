@@ -164,6 +164,10 @@ impl<W: World> Preallocator<W> {
         let next = std::mem::replace(&mut self.next, next);
         let prepared = put_in_place(world, directory, next).await?;
         assert_eq!(prepared.header.id, id, "segments are used in order");
+        debug_assert!(
+            prepared.length >= needed,
+            "the segment has room for the write"
+        );
         Ok(prepared)
     }
 

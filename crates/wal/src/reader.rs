@@ -234,6 +234,7 @@ pub(crate) async fn read_parts<D: Disk>(
             Err(error) => parts.extend(wanted.iter().map(|_| Err(ReadError::clone(&error)))),
         }
     }
+    debug_assert_eq!(parts.len(), wanted.len(), "each part has a result");
     parts
 }
 

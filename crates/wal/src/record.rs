@@ -270,7 +270,13 @@ pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut V
             }),
         },
     };
+    let start = into.len();
     encode_as(fields, seed, write_start, put, into);
+    debug_assert_eq!(
+        into.len() - start,
+        padded(stored.payload_bytes()),
+        "the size was predicted"
+    );
 }
 
 /// Appends a header, and the payload that `put` appends.

@@ -211,6 +211,7 @@ pub(crate) fn read(header: &SegmentHeader, bytes: &Bytes, tail: Tail) -> Content
         let Some(write) = write_batch::read(bytes, start, header.seed(), tail) else {
             return contents;
         };
+        debug_assert!(write.end > start, "each batch advances the position");
         if write.condition != Condition::Intact {
             contents.damaged.push(start as u64);
         }

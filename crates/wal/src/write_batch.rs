@@ -62,10 +62,19 @@ pub(crate) fn encode(
         }
     }
     bytes.extend(TRAILER);
+    debug_assert_eq!(
+        bytes.len(),
+        head_bytes + body_bytes(stored),
+        "the size of the batch was predicted"
+    );
 
     let checksums = sectors(start + head_bytes..start + bytes.len())
         .map(|sector| crc32c::crc32c(&bytes[sector.start - start..sector.end - start]));
     let mut checksums: Vec<u32> = checksums.collect();
+    debug_assert!(
+        checksums.len() <= sectors_count,
+        "the head has a checksum for each sector"
+    );
     // Spare checksums are not zero, so that a written sector of the head never looks like an unwritten one.
     checksums.resize(sectors_count, u32::MAX);
     // The head reuses two fields of a record header: `term` is the length of the batch, and `index` the number of last

@@ -264,6 +264,7 @@ impl<W: World> Writer<W> {
 
     /// Continues in a new segment with room for these records.
     async fn begin_segment(&mut self, id: SegmentId, stored: &[Stored]) -> Result<(), DiskError> {
+        debug_assert!(id > self.current.id(), "segment ids only grow");
         let opening = self.opening(id, self.current.end);
         let opened = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
         let needed = opened + encoded_bytes(stored, opened) - RECORDS_START;
@@ -298,6 +299,7 @@ impl<W: World> Writer<W> {
             .entry_index
             .summarize(full.id(), full.length, full.end);
         drop(index);
+        debug_assert!(summary.is_some(), "a full segment is in the index");
         if let Some(summary) = summary {
             let encoded = summary.encode(&full.header);
             self.preallocator.summarize(full.id(), encoded);
@@ -354,6 +356,10 @@ impl<W: World> Writer<W> {
         self.writes += 1;
         self.current.end = end;
         self.marker.update(|mark| {
+            debug_assert!(
+                mark.segment.header.id < self.current.id() || mark.end == start,
+                "a batch begins at the marked end"
+            );
             (mark.segment, mark.end) = (marked(&self.current), end);
             mark.last_write = write_batch::checksum_at(&bytes, 0);
             for record in stored {
@@ -402,6 +408,7 @@ impl<W: World> Writer<W> {
 
     /// Adds durable records to the index and the statistics.
     fn index_records(&mut self, stored: &[Stored], offsets: &[usize]) {
+        debug_assert_eq!(stored.len(), offsets.len(), "each record has an offset");
         for record in records_of(stored) {
             if let Record::Entry { group, .. } | Record::TruncateAfter { group, .. } = record {
                 self.unrepaired.remove(group);

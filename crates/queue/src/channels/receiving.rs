@@ -53,6 +53,7 @@ impl State {
             }
             end = end.saturating_add(1);
         }
+        debug_assert!(logged.len() == 0, "each content belongs to an item");
         let refused = channel.refused.iter().take_while(|it| it.item < end);
         let refused = refused.copied().collect();
         self.channels.incoming.insert(delivery.from, channel);

@@ -71,6 +71,7 @@ impl<const N: usize> Columns<N> {
         if filled > 0 {
             words.push(word);
         }
+        debug_assert_eq!(words.len(), bits.div_ceil(64), "all bits are stored");
         Columns {
             used,
             rows: u8::try_from(rows.len()).expect("a table has few rows"),
@@ -115,6 +116,7 @@ impl<const N: usize> Columns<N> {
 
     /// The difference from the base in one row of the column that begins at bit `start` of `words`.
     fn read(&self, start: usize, row: usize, width: u8) -> u64 {
+        debug_assert!(row < usize::from(self.rows), "the row exists");
         if width == 0 {
             return 0;
         }

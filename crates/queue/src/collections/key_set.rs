@@ -123,6 +123,7 @@ impl KeySet {
             }
             KeySet::One(_) => false,
             KeySet::Paged(keys) => {
+                debug_assert!(keys.len >= 2, "a smaller set has no pages");
                 let was_there = keys.remove(key);
                 if keys.len == 1 {
                     *self = KeySet::One(keys.first());

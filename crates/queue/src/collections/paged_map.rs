@@ -59,6 +59,7 @@ pub(super) fn unshared<K: Clone, V: Clone>(page: &mut Arc<Page<K, V>>) -> &mut P
 
 fn insert_at<K, V>(page: &mut Page<K, V>, at: usize, entry: (K, V), memory: &mut MemoryCounter) {
     let len = page.len();
+    debug_assert!(len < MAX_PAGE_ENTRIES, "the page has room");
     if len == page.capacity() {
         // Doubling would leave a third of the pages' memory unused if keys are random.
         page.reserve_exact(len.clamp(4, 16).min(MAX_PAGE_ENTRIES - len));

@@ -175,6 +175,10 @@ impl Deduplication {
         {
             let (number, digest) = (*number, oldest.key.digest());
             self.memory.subtract(oldest.key.memory_bytes());
+            debug_assert!(
+                self.numbers.contains(&(digest, number)),
+                "each remembered message is indexed by its digest"
+            );
             self.accepted.remove(&number);
             self.numbers.remove(&(digest, number));
         }

@@ -65,6 +65,10 @@ impl Messages {
     }
 
     fn end_delay(&mut self, key: MessageKey, rules: RulesVersion) {
+        debug_assert!(
+            self.by_key.view(key).is_some(),
+            "a delayed message is in the queue"
+        );
         let group = self.by_key.get(key).and_then(|it| it.group().cloned());
         self.count_delayed(group.as_ref(), -1);
         // A standard queue shares the names of message groups only among visible and in-flight messages. The group may

@@ -74,7 +74,8 @@ impl Group {
 
     fn hide(&mut self, position: Position, key: MessageKey) {
         if position == Position::of(key) {
-            self.visible.remove(key);
+            let was_visible = self.visible.remove(key);
+            debug_assert!(was_visible, "the message is visible in its group");
         } else {
             self.back.remove(position, key);
         }
@@ -146,6 +147,7 @@ impl FairOrder {
         {
             self.noisy_until.pop_first();
             let sent = self.groups.get(&name).map(|group| group.last_sent_at);
+            debug_assert!(sent.is_some(), "a noisy group exists");
             match sent.map(|sent| sent + QUIET_AFTER) {
                 // A message was sent to the group in the meantime, so it stays noisy for longer.
                 Some(later) if later > now => {
@@ -194,6 +196,10 @@ impl FairOrder {
         let quiet = quiet.and_then(|(_, name)| self.first_of(name));
         let quiet = ungrouped.into_iter().chain(self.back.first()).chain(quiet);
         let quiet = quiet.min();
+        debug_assert!(
+            quiet.is_some() || !self.noisy.is_empty() || self.visible == 0,
+            "every visible message can be found"
+        );
         if quiet.is_some() {
             return quiet;
         }

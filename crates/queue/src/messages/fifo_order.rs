@@ -142,7 +142,8 @@ impl FifoOrder {
     pub(crate) fn receive(&mut self, key: MessageKey, group: Arc<str>) {
         self.visible -= 1;
         self.edit(group, |members| {
-            members.visible.remove(key);
+            let was_visible = members.visible.remove(key);
+            debug_assert!(was_visible, "only a visible message is received");
             if !is_injected(Bug::GroupLockLost) {
                 members.in_flight.insert(key);
             }

@@ -188,6 +188,7 @@ impl Optional {
 
     /// Sets the history of a dead letter. The message must already have a dead-letter source.
     pub(super) fn set_history(&mut self, new: DeadLetterHistory) {
+        debug_assert!(self.fields().is_some(), "only a dead letter has a history");
         if let Details::Other { history, .. } = self.details_mut() {
             *history = Some(Box::new(new));
         }

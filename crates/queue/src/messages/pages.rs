@@ -198,6 +198,10 @@ impl Pages {
 
     fn put_open(&mut self, key: MessageKey, message: StoredMessage) {
         let (number, bit) = split(key);
+        debug_assert!(
+            self.packed.get(&number).is_none_or(|it| it.live & bit == 0),
+            "a message is not both open and packed"
+        );
         let page = self.open.entry(number).or_insert_with(|| {
             self.memory.add(Page::EMPTY_BYTES);
             Arc::default()
@@ -215,6 +219,10 @@ impl Pages {
         let (number, bit) = split(key);
         let page = self.open.get_mut(&number)?;
         page.find(bit)?;
+        debug_assert!(
+            page.is_consistent(),
+            "an open page has a message for each bit"
+        );
         let page = Arc::make_mut(page);
         let capacity = page.messages.capacity();
         let message = page.remove(bit)?;
@@ -242,6 +250,10 @@ impl Pages {
             let part = self.packed.remove(&number)?;
             self.memory.subtract(part.messages.memory_bytes());
             for key in keys_in(number.0, part.live) {
+                debug_assert!(
+                    part.view(key).is_some(),
+                    "each live row has a message, or the rest of the page would be lost"
+                );
                 self.put_open(key, part.view(key)?.read().into_owned());
             }
         }
@@ -282,6 +294,7 @@ impl Pages {
         let Some(page) = self.take_page(number) else {
             return;
         };
+        debug_assert!(page.is_consistent(), "a page has a message for each bit");
         let part = PackedPart {
             messages: Arc::new(PackedMessages::new(page.iter(number))),
             rows: page.occupied,

@@ -76,6 +76,10 @@ impl Messages {
                 }
             }
         }
+        debug_assert!(
+            result.received.len() <= usize::from(max),
+            "a receive returns no more than was asked for"
+        );
         result
     }
 

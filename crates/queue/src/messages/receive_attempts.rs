@@ -53,6 +53,11 @@ pub(crate) struct ReceiveAttempts {
 impl ReceiveAttempts {
     /// Drops attempts that are older than five minutes.
     pub(crate) fn advance(&mut self, now: Millis) {
+        debug_assert_eq!(
+            self.by_id.len(),
+            self.by_age.len(),
+            "both indexes have all attempts"
+        );
         while let Some((at, _)) = self.by_age.first()
             && *at + WINDOW <= now
         {

@@ -78,6 +78,11 @@ impl State {
             return Err(CommandError::DeduplicationIdMissing);
         }
         let mut sent = Vec::with_capacity(messages.len());
+        debug_assert_eq!(
+            messages.len(),
+            context.logged.len(),
+            "the log has each message"
+        );
         for (ordinal, (message, logged)) in messages.iter().zip(context.logged).enumerate() {
             let accepted = if let Some(Some(is_spread)) = passed_on.next() {
                 Err(is_spread)

@@ -69,6 +69,11 @@ impl DeadLettersByAge {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
+        debug_assert_eq!(
+            self.by_age.len(),
+            self.by_page.len(),
+            "both indexes list one letter for each page"
+        );
         self.by_age.memory_bytes() + self.by_page.memory_bytes()
     }
 
@@ -110,6 +115,10 @@ impl Messages {
     /// The message that expires first, and when it was sent.
     pub(super) fn oldest(&self) -> Option<(Millis, MessageKey)> {
         let by_arrival = self.by_arrival.first();
+        debug_assert!(
+            by_arrival.is_none_or(|key| self.by_key.view(key).is_some()),
+            "an aging message is in the queue"
+        );
         let by_arrival = by_arrival.and_then(|key| Some((self.by_key.view(key)?.sent_at(), key)));
         let dead_letters_by_age = self.dead_letters_by_age.by_age.first().copied();
         by_arrival.into_iter().chain(dead_letters_by_age).min()

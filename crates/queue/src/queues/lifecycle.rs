@@ -146,6 +146,10 @@ impl State {
 }
 
 fn describe(entry: &CatalogEntry, partition: &Partition) -> QueueDescription {
+    debug_assert_eq!(
+        entry.id, partition.queue,
+        "the entry and the partition are of the same queue"
+    );
     let counts = partition.messages.counts();
     QueueDescription {
         attributes: entry.attributes.as_ref().clone(),

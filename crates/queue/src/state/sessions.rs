@@ -183,6 +183,10 @@ impl Sessions {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
             && !is_injected(Bug::RequestIdsForgotten)
         {
+            debug_assert!(
+                request.id.sequence >= session.finished_below,
+                "an abandoned request is not executed"
+            );
             session.remember(request.id.sequence, reply, &mut self.memory);
         }
     }
@@ -213,6 +217,11 @@ impl Sessions {
         } else {
             SESSION_LIMIT
         };
+        debug_assert_eq!(
+            self.by_id.len(),
+            self.by_last_use.len(),
+            "both indexes have all sessions"
+        );
         while let Some(&(last_used, id)) = self.by_last_use.first()
             && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS || self.by_id.len() > limit)
         {

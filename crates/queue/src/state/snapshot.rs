@@ -196,6 +196,10 @@ impl State {
         // The catalog and the partitions have the same queues in the same order.
         let queues = entries.zip(partitions.into_parts());
         let queues = queues.flat_map(|((key, entry), partition)| {
+            debug_assert_eq!(
+                entry.id, partition.queue,
+                "the entry and the partition are of the same queue"
+            );
             std::iter::once(Part::Queue(key, entry))
                 .chain(partition.deduplication.into_parts().map(Part::Accepted))
                 .chain(partition.messages.into_parts().map(Part::Messages))

@@ -49,6 +49,11 @@ impl State {
         let topic = Arc::new(key.clone());
         let mut fan_out = FanOut::after(publications.len());
         let mut sent = Vec::with_capacity(publications.len());
+        debug_assert_eq!(
+            publications.len(),
+            context.logged.len(),
+            "the log has each text"
+        );
         let texts: Vec<_> = publications.iter().zip(context.logged).collect();
         // Each chunk is a message, followed by its alternative texts.
         let published = texts.chunk_by(|_, (next, _)| !next.is_message());

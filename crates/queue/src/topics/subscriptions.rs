@@ -244,6 +244,10 @@ impl Topics {
     /// Ends a subscription. Returns its internal queue, if it has one.
     pub(super) fn unsubscribe(&mut self, topic: &TopicKey, id: SubscriptionId) -> Option<QueueKey> {
         self.subscriptions.get(&(topic.clone(), id))?;
+        debug_assert!(
+            self.get(topic).is_some_and(|it| it.subscriptions > 0),
+            "a topic counts its subscriptions"
+        );
         if let Ok(topic) = self.find_mut(topic) {
             topic.subscriptions -= 1;
             topic.unsubscribed += 1;

@@ -66,6 +66,10 @@ impl Run {
             slots.reserve_exact(slots.len() / 8 + 1);
         }
         let at = slots.partition_point(|it| it.position < slot.position);
+        debug_assert!(
+            slots.get(at).is_none_or(|it| it.position > slot.position),
+            "an entry has one slot"
+        );
         slots.insert(at, slot);
     }
 

@@ -68,6 +68,7 @@ impl Page {
 
     /// Inserts a message whose bit is not set.
     pub(super) fn insert(&mut self, bit: u64, message: StoredMessage) {
+        debug_assert_eq!(self.occupied & bit, 0, "the key is new");
         let at = rank(self.occupied, bit);
         if self.messages.len() == self.messages.capacity() {
             // The capacity doubles, beginning with 4, but never exceeds the 64 keys of a page.

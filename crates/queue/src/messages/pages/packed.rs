@@ -152,6 +152,10 @@ impl PackedMessages {
             }
             rows.push(row);
         }
+        debug_assert!(
+            (1..=64).contains(&rows.len()),
+            "a page has 1 to 64 messages"
+        );
         PackedMessages {
             columns: Columns::new(&rows),
             groups: groups.into(),

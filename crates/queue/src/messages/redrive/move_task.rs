@@ -96,6 +96,10 @@ impl MoveTasks {
         if !self.running.insert(source.clone()) {
             return None;
         }
+        debug_assert!(
+            self.latest(source).is_none_or(|it| !it.is_running()),
+            "a queue has one running task"
+        );
         self.started += 1;
         let (id, tasks) = (task.id, self.by_source.entry(source.clone()).or_default());
         tasks.push_front(task);
