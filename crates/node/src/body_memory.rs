@@ -21,6 +21,8 @@ pub(crate) const SMALL_BYTES: u64 = 16 << 10;
 const MEDIUM_BYTES: u64 = 128 << 10;
 /// How long a client may neither send nor read before it must give up its memory to waiting requests.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a stalled transfer checks whether others wait for memory.
+const STALL_CHECK_PAUSE: Duration = Duration::from_millis(500);
 
 /// The total size of the received messages in a reply, or `None` if that is at most [`SMALL_BYTES`].
 pub(crate) fn large_size(reply: &Reply) -> Option<u64> {
@@ -103,7 +105,7 @@ impl BodyMemory {
     pub(crate) async fn until_stall_blocks_others(self) {
         sleep(STALL_TIMEOUT).await;
         while self.0.iter().all(|it| it.turn.try_lock().is_ok()) {
-            sleep(STALL_TIMEOUT / 6).await;
+            sleep(STALL_CHECK_PAUSE).await;
         }
     }
 

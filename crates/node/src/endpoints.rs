@@ -117,9 +117,9 @@ impl Endpoints {
             }
             let plain_http = node.config.plain_http;
             if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
-                && let Err(heard) = plain_http.check(caller.ip(), request.extensions())
+                && let Err(error) = plain_http.check(caller.ip(), request.extensions())
             {
-                return forbidden(&heard);
+                return forbidden(&error);
             }
             request.extensions_mut().insert(ConnectInfo(caller));
             let Ok(answer) = Lease::scope(lease, self.own.call(request)).await;

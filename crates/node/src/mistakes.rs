@@ -20,9 +20,17 @@ use zonemq_queue::topics::report::Rejection;
 /// The `tracing` target of the log lines about mistakes of clients.
 pub const HINT_TARGET: &str = "zonemq::hint";
 /// The rate limit of log lines. Dropped messages and failed requests are limited separately.
-const LINES: (u32, Duration) = (10, Duration::from_mins(1));
+const LINE_RATE: Rate = Rate {
+    burst: 10,
+    refill: Duration::from_mins(1),
+};
 /// The rate limit of the searches for a similar name, which decide whether a failed `GetQueueUrl` is a mistake.
-const LOOKUPS: (u32, Duration) = (100, Duration::from_secs(2));
+const LOOKUP_RATE: Rate = Rate {
+    burst: 100,
+    refill: Duration::from_secs(2),
+};
+/// How long until a failed lookup is examined again. A queue with a similar name may have been created meanwhile.
+const LOOKUPS_REPEAT: Duration = Duration::from_secs(10);
 /// How long until the same kind of dropped message is logged again, if hints are off. Such a server runs for months, so a
 /// single line would be overlooked.
 const DROPS_REPEAT: Duration = Duration::from_mins(10);
@@ -84,10 +92,17 @@ pub(crate) enum Mistake {
     Other(&'static str),
 }
 
+/// A rate limit: `burst` events at once, and then one more after each `refill`.
+#[derive(Clone, Copy, Debug)]
+struct Rate {
+    burst: u32,
+    refill: Duration,
+}
+
 /// Suppresses repetitions of a mistake for `repeat_after`, and limits the rate of new mistakes.
 #[derive(Debug)]
 struct Limiter {
-    rate: (u32, Duration),
+    rate: Rate,
     repeat_after: Duration,
     /// The rate limiter's clock (the theoretical arrival time of GCRA). Each admitted mistake moves it one refill ahead.
     busy_until: Instant,
@@ -102,7 +117,7 @@ enum Admission {
 }
 
 impl Limiter {
-    fn new(rate: (u32, Duration), repeat_after: Duration) -> Limiter {
+    fn new(rate: Rate, repeat_after: Duration) -> Limiter {
         Limiter {
             rate,
             repeat_after,
@@ -112,14 +127,15 @@ impl Limiter {
     }
 
     fn check(&self, mistake: &Mistake) -> Admission {
-        let (now, (burst, pause)) = (Instant::now(), self.rate);
+        let now = Instant::now();
+        let Rate { burst, refill } = self.rate;
         if self
             .seen
             .get(mistake)
             .is_some_and(|at| now - *at < self.repeat_after)
         {
             Admission::Known
-        } else if self.busy_until - now > pause * (burst - 1) {
+        } else if self.busy_until - now > refill * (burst - 1) {
             Admission::TooMany
         } else {
             Admission::New
@@ -134,7 +150,7 @@ impl Limiter {
             }
             let now = Instant::now();
             self.seen.insert(mistake.clone(), now);
-            self.busy_until = self.busy_until.max(now) + self.rate.1;
+            self.busy_until = self.busy_until.max(now) + self.rate.refill;
         }
         admission
     }
@@ -155,7 +171,7 @@ struct State {
     drops: Limiter,
     requests: Limiter,
     lookups: Limiter,
-    has_left_out: bool,
+    has_reported_limit: bool,
     /// The mistakes that wait to be logged, each with the name of its API operation, or an empty name.
     waiting: VecDeque<(Mistake, &'static str)>,
 }
@@ -164,17 +180,16 @@ impl Mistakes {
     pub(crate) fn new(gives_hints: bool) -> Mistakes {
         let state = State {
             drops: Limiter::new(
-                LINES,
+                LINE_RATE,
                 if gives_hints {
                     Duration::MAX
                 } else {
                     DROPS_REPEAT
                 },
             ),
-            requests: Limiter::new(LINES, Duration::MAX),
-            // A failed lookup is examined again after a while, because a queue with a similar name may be created later.
-            lookups: Limiter::new(LOOKUPS, 5 * LOOKUPS.1),
-            has_left_out: false,
+            requests: Limiter::new(LINE_RATE, Duration::MAX),
+            lookups: Limiter::new(LOOKUP_RATE, LOOKUPS_REPEAT),
+            has_reported_limit: false,
             waiting: VecDeque::new(),
         };
         Mistakes {
@@ -236,15 +251,15 @@ impl Mistakes {
                 Admission::New
             }
         };
-        let told = match admission {
+        let to_log = match admission {
             Admission::New => mistake,
-            Admission::TooMany if !std::mem::replace(&mut state.has_left_out, true) => {
+            Admission::TooMany if !std::mem::replace(&mut state.has_reported_limit, true) => {
                 Mistake::Other("there are more mistakes, of which only one a minute is shown")
             }
             Admission::Known | Admission::TooMany => return,
         };
         if state.waiting.len() < MAX_MISTAKES {
-            state.waiting.push_back((told, operation));
+            state.waiting.push_back((to_log, operation));
             self.has_waiting.notify_one();
         }
     }
@@ -285,7 +300,7 @@ mod tests {
         assert_eq!(lines(&mistakes, "SendMessage", [0; 100]), 1);
         assert_eq!(lines(&mistakes, "ReceiveMessage", 0..10_000), 10);
         assert_eq!(lines(&mistakes, "GetQueueUrl", 0..10_000), 0);
-        advance(LINES.1).await;
+        advance(LINE_RATE.refill).await;
         assert_eq!(lines(&mistakes, "SendMessage", 0..10_000), 1);
         assert_eq!(mistakes.state.lock().requests.seen.len(), 11);
     }

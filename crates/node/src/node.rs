@@ -147,7 +147,7 @@ impl Node {
             return Err(StartError::NoMember(FolderMark::Removed.file(&config.data)));
         }
         // These steps detect another running instance or a port in use, before anything is written.
-        let peers = links(&world, &config).await?;
+        let peers = connect_peers(&world, &config).await?;
         let api = listen(&world, config.api).await?;
         let api = LocalhostListener::of(api, world.network()).await;
         let peer_listener = listen(&world, config.peers).await?;
@@ -294,7 +294,7 @@ impl Node {
         ));
         let config = &node.api.config;
         background.spawn(peer_queries::serve(node.clone(), inspections));
-        watch(&node, settled, &mut background);
+        start_cluster_tasks(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
         group_tasks::start(&router, &service, events, &mut background);
@@ -424,7 +424,11 @@ async fn mark_removal(world: AnyWorld, data: PathBuf) {
 }
 
 /// Starts background tasks that watch the cluster.
-fn watch(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
+fn start_cluster_tasks(
+    node: &Contexts,
+    settled: watch::Sender<bool>,
+    background: &mut JoinSet<()>,
+) {
     let (membership, router) = (&node.membership, &node.membership.router);
     background.spawn(rules_upgrade(&membership.config, settled).run(membership.clone()));
     background.spawn(reconciler::run(membership.clone()));
@@ -453,7 +457,7 @@ fn log_options(config: &NodeConfig, file_descriptors: &FileDescriptors) -> Optio
 }
 
 /// Connects to the configured peers. Fails if another process runs as this node.
-async fn links(world: &AnyWorld, config: &NodeConfig) -> Result<Peers, StartError> {
+async fn connect_peers(world: &AnyWorld, config: &NodeConfig) -> Result<Peers, StartError> {
     let node = config.id;
     let at = &config.own().ok_or(StartError::NotAMember(node))?.peer;
     let me = NodeIdentity::new(&config.cluster, node, &config.link_keys);

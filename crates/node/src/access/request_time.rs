@@ -13,7 +13,7 @@ use zonemq_world::Clock;
 pub(crate) struct Now {
     machine: UnixSeconds,
     /// Queue time, once the node knows it.
-    queues: Option<UnixSeconds>,
+    queue_time: Option<UnixSeconds>,
 }
 
 impl Now {
@@ -22,13 +22,13 @@ impl Now {
         let time = group.time();
         Now {
             machine: UnixSeconds(clock.now_millis() / 1_000),
-            queues: time.is_known().then(|| UnixSeconds(time.now().0 / 1_000)),
+            queue_time: time.is_known().then(|| UnixSeconds(time.now().0 / 1_000)),
         }
     }
 
     /// The timestamp with which to sign a request to another node. Queue time is preferred, since both nodes share it.
     pub(crate) fn for_signature(self) -> UnixSeconds {
-        self.queues.unwrap_or(self.machine)
+        self.queue_time.unwrap_or(self.machine)
     }
 
     /// The reading of the clock by which the claim's timestamp is valid, or of the machine's clock if there is none.
@@ -37,9 +37,9 @@ impl Now {
     }
 
     /// Returns queue time if the condition holds only for it, and the machine's time otherwise.
-    pub(crate) fn when(self, is_so: impl Fn(UnixSeconds) -> bool) -> UnixSeconds {
-        let is_right = |time: &UnixSeconds| !is_so(self.machine) && is_so(*time);
-        self.queues.filter(is_right).unwrap_or(self.machine)
+    pub(crate) fn when(self, condition: impl Fn(UnixSeconds) -> bool) -> UnixSeconds {
+        let is_right = |time: &UnixSeconds| !condition(self.machine) && condition(*time);
+        self.queue_time.filter(is_right).unwrap_or(self.machine)
     }
 }
 
@@ -48,7 +48,7 @@ impl From<UnixSeconds> for Now {
     fn from(machine: UnixSeconds) -> Now {
         Now {
             machine,
-            queues: None,
+            queue_time: None,
         }
     }
 }
@@ -61,7 +61,7 @@ mod tests {
     fn signature_timestamp_is_accepted_by_the_local_or_the_cluster_clock() {
         let now = Now {
             machine: UnixSeconds(90_000),
-            queues: Some(UnixSeconds(3_600)),
+            queue_time: Some(UnixSeconds(3_600)),
         };
         for (right, judged_at) in [(90_000, 90_000), (3_600, 3_600), (40_000, 90_000)] {
             let at = now.when(|now| now.0.abs_diff(right) < 900);

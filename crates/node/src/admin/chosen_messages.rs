@@ -53,20 +53,20 @@ struct Found {
     queue: QueueKey,
     messages: Vec<(MessageKey, MessageId)>,
     /// Set if some messages were not found, but may be in partitions of a spread queue that are unavailable.
-    doubt: Option<Doubt>,
+    partial: Option<PartialSearch>,
 }
 
 /// The number of messages that were not found, and the unavailable partitions that may hold them.
-struct Doubt {
+struct PartialSearch {
     not_found: usize,
     left_out: LeftOut,
 }
 
-impl Doubt {
+impl PartialSearch {
     /// The 503 response for a partial result. Status 200 would say that the queue does not hold the other messages.
     /// Repeating the request is harmless.
     fn refusal(&self, verb: &str, done: u64) -> Refusal {
-        let Doubt {
+        let PartialSearch {
             not_found,
             left_out,
         } = self;
@@ -88,15 +88,15 @@ pub(crate) async fn return_messages(
     let Found {
         queue,
         messages,
-        doubt,
+        partial,
     } = chosen.find(&node, &name, &uri, "returned").await?;
     if !node.router.rules().return_single_dead_letters() {
         return Err(needs_upgrade("redrive the whole queue"));
     }
     let command = Command::ReturnDeadLetters { queue, messages };
     match node.router.execute(command, None).await?? {
-        Outcome::MessagesMoved { count } => match doubt {
-            Some(doubt) => Err(doubt.refusal("returned", count)),
+        Outcome::MessagesMoved { count } => match partial {
+            Some(partial) => Err(partial.refusal("returned", count)),
             None => Ok(Json(Returned { returned: count })),
         },
         other => Err(unexpected(&other)),
@@ -113,15 +113,15 @@ pub(crate) async fn delete_messages(
     let Found {
         queue,
         messages,
-        doubt,
+        partial,
     } = chosen.find(&node, &name, &uri, "deleted").await?;
     if !node.router.rules().supports_deletes_by_id() {
         return Err(needs_upgrade("receive the message and delete it"));
     }
     let command = Command::DeleteMessagesById { queue, messages };
     match node.router.execute(command, None).await?? {
-        Outcome::DeletedById(ids) => match doubt {
-            Some(doubt) => Err(doubt.refusal("deleted", ids.len() as u64)),
+        Outcome::DeletedById(ids) => match partial {
+            Some(partial) => Err(partial.refusal("deleted", ids.len() as u64)),
             None => Ok(Json(Deleted { deleted: ids.len() })),
         },
         other => Err(unexpected(&other)),
@@ -166,17 +166,17 @@ impl Chosen {
         }
         let is_missing = |id: &&MessageId| messages.iter().all(|(_, found)| found != *id);
         let not_found = ids.iter().filter(is_missing).count();
-        let doubt = (not_found > 0 && !left_out.groups.is_empty()).then_some(Doubt {
+        let partial = (not_found > 0 && !left_out.groups.is_empty()).then_some(PartialSearch {
             not_found,
             left_out,
         });
-        match doubt {
+        match partial {
             // Refuse here, because a command without messages would go to the queue's home group, which may be down.
-            Some(doubt) if messages.is_empty() => Err(doubt.refusal(verb, 0)),
-            doubt => Ok(Found {
+            Some(partial) if messages.is_empty() => Err(partial.refusal(verb, 0)),
+            partial => Ok(Found {
                 queue,
                 messages,
-                doubt,
+                partial,
             }),
         }
     }

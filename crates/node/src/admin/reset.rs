@@ -70,7 +70,7 @@ async fn reset(
             chaos.reset();
         }
         if is_set("recreate") {
-            queue_file::file(&node)
+            queue_file::apply(&node)
                 .await
                 .map_err(|why| why.to_string())?;
         }

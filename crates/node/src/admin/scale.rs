@@ -75,7 +75,7 @@ async fn scale(
             return Err(Refusal::unavailable(MemberError::NotBootstrapped));
         }
         (0, count) => {
-            let command = planner::founding(
+            let command = planner::bootstrap_command(
                 &node.placement,
                 &members,
                 count.unwrap_or(DEFAULT_QUEUE_GROUPS),

@@ -22,9 +22,13 @@ use crate::fault_injection::chaos::ledger::{Ledger, Request, Target, fingerprint
 use crate::routing::router::{Router, Unavailable};
 
 /// A bit that is set in the receive count of a duplicate's receipt handle, so that it differs from the original's handle.
-const COPY: u32 = 1 << 31;
+const DUPLICATE_BIT: u32 = 1 << 31;
+/// The receives that a withheld message needs: one by chaos, one for its delivery, and one for a retry.
+const RECEIVES_IF_WITHHELD: u32 = 3;
+/// The receives that a message needs if its first delete is ignored.
+const RECEIVES_IF_REDELIVERED: u32 = 2;
 /// How long the behaviour `reorder` waits for a second message that can overtake the only one in a response.
-const OVERTAKING: Duration = Duration::from_millis(100);
+const OVERTAKE_WAIT: Duration = Duration::from_millis(100);
 
 type Executed = Result<Reply, Unavailable>;
 
@@ -79,9 +83,9 @@ fn deleted_by(command: &Command) -> Option<Target> {
 
 /// Turns the receipt handles of duplicates in a command back into those of the originals, and notes their use in the
 /// ledger. So a duplicate's handle works even after the behaviour has ended.
-fn unmark_copies(command: &mut Command, ledger: &mut Ledger) {
+fn unmark_duplicates(command: &mut Command, ledger: &mut Ledger) {
     let unmark = |handle: &mut ReceiptHandle| {
-        handle.receive_count &= !COPY;
+        handle.receive_count &= !DUPLICATE_BIT;
         ledger.used(handle);
     };
     match command {
@@ -140,7 +144,7 @@ impl Chaos {
         };
         let (behaviour, has_failed) = {
             let mut state = self.locked();
-            unmark_copies(command, &mut state.ledger);
+            unmark_duplicates(command, &mut state.ledger);
             let behaviour = state.behaviour_of(&request.target.name);
             state.ledger.counts(Behaviour::ServerError).chances += 1;
             let has_failed = state.ledger.observe(&request);
@@ -279,9 +283,9 @@ impl Call<'_> {
         };
         if wait_time.is_none_or(|time| time == Seconds(0))
             && self.chance(Behaviour::EmptyPoll)
-            && let Some(now) = self.describe(queue).await
-            && wait_time.unwrap_or(now.attributes.receive_message_wait_time) == Seconds(0)
-            && now.visible > 0
+            && let Some(description) = self.describe(queue).await
+            && wait_time.unwrap_or(description.attributes.receive_message_wait_time) == Seconds(0)
+            && description.visible > 0
             && self.chaos.locked().ledger.empty_poll(&self.request)
         {
             return Ok(Ok(Outcome::Received(Vec::new())));
@@ -325,7 +329,7 @@ impl Call<'_> {
         }
         if let Some(mut copy) = first.filter(|_| duplicates && has_room) {
             let original = copy.message.receipt_handle;
-            copy.message.receipt_handle.receive_count |= COPY;
+            copy.message.receipt_handle.receive_count |= DUPLICATE_BIT;
             let example = self.request.example(Some(copy.message.id));
             self.chaos
                 .locked()
@@ -338,15 +342,15 @@ impl Call<'_> {
 
     /// Returns the queue's description if chaos may withhold a received message from the client and release it. That uses
     /// up one receive, and the redrive policy must still allow a delivery and a retry.
-    async fn can_hold(
+    async fn can_withhold(
         &self,
         queue: &QueueKey,
         visibility_timeout: Option<Seconds>,
     ) -> Option<Box<QueueDescription>> {
-        let now = self.describe(queue).await?;
+        let description = self.describe(queue).await?;
         let is_hidden =
-            visibility_timeout.unwrap_or(now.attributes.visibility_timeout) > Seconds(0);
-        (allows_deliveries(&now, 3) && is_hidden).then_some(now)
+            visibility_timeout.unwrap_or(description.attributes.visibility_timeout) > Seconds(0);
+        (allows_deliveries(&description, RECEIVES_IF_WITHHELD) && is_hidden).then_some(description)
     }
 
     /// Withholds a received message from the client, and makes it visible again. If that fails, the message returns after
@@ -370,9 +374,9 @@ impl Call<'_> {
         let are_new = messages.iter().all(|it| it.message.receive_count == 1);
         let is_allowed = are_new
             && self
-                .can_hold(queue, visibility_timeout)
+                .can_withhold(queue, visibility_timeout)
                 .await
-                .is_some_and(|now| now.attributes.redrive_policy.is_none())
+                .is_some_and(|description| description.attributes.redrive_policy.is_none())
             && self.chaos.locked().ledger.makes_room(&self.request);
         if let Some(last) = messages.pop_if(|_| is_allowed) {
             self.hold(queue, last.message.receipt_handle, false).await;
@@ -387,9 +391,9 @@ impl Call<'_> {
         held: &Notified,
         visibility_timeout: Option<Seconds>,
     ) -> Option<Notified> {
-        let now = self.can_hold(queue, visibility_timeout).await?;
-        if now.visible == 0 {
-            tokio::time::sleep(OVERTAKING).await;
+        let description = self.can_withhold(queue, visibility_timeout).await?;
+        if description.visible == 0 {
+            tokio::time::sleep(OVERTAKE_WAIT).await;
         }
         let receive = Command::ReceiveMessages {
             queue: queue.clone(),
@@ -400,7 +404,7 @@ impl Call<'_> {
         };
         let other = messages_of(self.execute(&receive).await.ok()?.ok()?).pop()?;
         if other.message.id != held.message.id {
-            let is_counted = now.attributes.redrive_policy.is_some();
+            let is_counted = description.attributes.redrive_policy.is_some();
             self.hold(queue, held.message.receipt_handle, is_counted)
                 .await;
         }
@@ -411,10 +415,9 @@ impl Call<'_> {
     /// delivery, while the client is told that the delete succeeded.
     async fn delete(&self, queue: &QueueKey, handles: &[ReceiptHandle]) -> Executed {
         let may_return = self.behaviour == Some(Behaviour::Redelivery)
-            && self
-                .describe(queue)
-                .await
-                .is_some_and(|now| allows_deliveries(&now, 2));
+            && self.describe(queue).await.is_some_and(|description| {
+                allows_deliveries(&description, RECEIVES_IF_REDELIVERED)
+            });
         let decide = |handle| self.chaos.locked().ledger.deleted(handle, may_return);
         let mut returning: Vec<_> = handles.iter().map(decide).collect();
         if returning.iter().any(Option::is_some) {

@@ -277,7 +277,7 @@ fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Opt
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
     let why = error.map_err(|error| error.to_string());
-    why.and_then(|()| check_tls_requirement().map_err(|listened| listened.to_string()))
+    why.and_then(|()| check_tls_requirement().map_err(|error| error.to_string()))
         .err()
 }
 

@@ -63,7 +63,7 @@ impl Refusal {
 
 /// Applies the node's queue file, if it has one. If the file would shorten the retention of an existing queue, which could
 /// delete messages, fails before anything is changed.
-pub(crate) async fn file(node: &ApiContext) -> Result<(), ApplyError> {
+pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
     let Some(file) = &node.config.setup.file else {
         return Ok(());
     };

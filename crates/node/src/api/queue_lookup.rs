@@ -104,7 +104,7 @@ pub(super) async fn answer(
         Err(missed) => *missed,
     };
     let is_region_open = zonemq_sqs::leaves_region_open(&kept.request, defaults);
-    let call = match meant(node, &missed.queue, is_region_open).await {
+    let call = match intended_queue(node, &missed.queue, is_region_open).await {
         Ok(Some(queue)) => kept.decode_for(node, &queue),
         Ok(None) => return explain(node, missed, request_id).await,
         Err(why) => return missed.call.unavailable(&why, request_id),
@@ -131,7 +131,7 @@ pub(super) async fn answer(
 
 /// Returns the queue to try instead of `named`, which was not found. `is_region_open` says that the request names no
 /// region. The error says why the search is not possible at the moment.
-pub(crate) async fn meant(
+pub(crate) async fn intended_queue(
     node: &ApiContext,
     named: &QueueKey,
     is_region_open: bool,

@@ -42,18 +42,18 @@ pub(super) async fn answer(
         address: Some(caller),
         ..*by
     });
-    let asking = Asking {
+    let request = MetricsRequest {
         node,
         call: &call,
         by,
     };
     let answered = match &call.question {
         Question::List { queue, after, .. } => {
-            let listed = asking.list(queue.as_deref(), after.clone()).await;
+            let listed = request.list(queue.as_deref(), after.clone()).await;
             listed.map(|(names, has_more)| call.list(&names, has_more, request_id))
         }
         Question::ListOtherNamespace => Ok(call.list(&[], false, request_id)),
-        Question::Statistics { .. } | Question::Data { .. } => asking
+        Question::Statistics { .. } | Question::Data { .. } => request
             .samples()
             .await
             .map(|samples| call.data(&samples, request_id)),
@@ -65,13 +65,13 @@ pub(super) async fn answer(
 }
 
 /// One CloudWatch call that is being answered, with its caller.
-struct Asking<'a> {
+struct MetricsRequest<'a> {
     node: &'a ApiContext,
     call: &'a Call,
     by: Option<Requester>,
 }
 
-impl Asking<'_> {
+impl MetricsRequest<'_> {
     /// Executes a `GetQueueAttributes` as the caller. Returns `None` if the queue does not exist.
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Refusal> {
         match self

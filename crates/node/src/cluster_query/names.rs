@@ -86,9 +86,9 @@ pub(crate) fn did_you_mean(wanted: &Named, found: &Named) -> Option<String> {
 }
 
 fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named> {
-    let spelling = letters(&wanted.name);
+    let spelling = normalized(&wanted.name);
     let rated = all.filter(|it| it.kind == wanted.kind).filter_map(|it| {
-        let typos = typos(&spelling, &letters(&it.name))?;
+        let typos = typos(&spelling, &normalized(&it.name))?;
         Some((
             typos,
             it.name != wanted.name,
@@ -102,11 +102,11 @@ fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named>
 
 /// Whether one of two different names of queues may be a misspelling of the other.
 pub fn is_near_match(one: &str, other: &str) -> bool {
-    one != other && typos(&letters(one), &letters(other)).is_some()
+    one != other && typos(&normalized(one), &normalized(other)).is_some()
 }
 
 /// Normalizes a name: removes its punctuation and the suffix of FIFO queues, and converts it to lower case.
-fn letters(name: &str) -> String {
+fn normalized(name: &str) -> String {
     name.trim_end_matches(".fifo")
         .replace(['-', '_', '.'], "")
         .to_ascii_lowercase()

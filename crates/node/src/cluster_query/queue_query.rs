@@ -7,7 +7,7 @@ use zonemq_queue::ids::MessageKey;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 
-const QUEUES: usize = 50;
+const DEFAULT_QUEUES: usize = 50;
 const MAX_QUEUES: usize = 500;
 
 /// The parameters of a request for a list of queues.
@@ -70,7 +70,7 @@ impl QueueQuery {
             show: *show,
             search: text_in(uri, "search").unwrap_or_default().to_lowercase(),
             offset: number_in(uri, "offset", 0)?,
-            limit: number_in(uri, "limit", QUEUES)?.min(MAX_QUEUES),
+            limit: number_in(uri, "limit", DEFAULT_QUEUES)?.min(MAX_QUEUES),
         })
     }
 

@@ -35,7 +35,7 @@ const MAX_CACHED: usize = 4_096;
 pub(super) struct Cipher {
     /// The master keys that the operator has configured. If absent, a key for any name is derived from the cluster's master
     /// key.
-    given: Option<KmsKeys>,
+    kms_keys: Option<KmsKeys>,
     random: AnyRandom,
     data_keys: Mutex<DataKeys>,
 }
@@ -72,8 +72,8 @@ pub(super) enum ComparedBy {
 
 impl ComparedBy {
     /// The digests for the header of a body. `body` is `None` if it is never compared, and then no digest is computed.
-    fn digests(self, of_cluster: &MasterKey, body: Option<&[u8]>) -> BodyDigests {
-        let fingerprint = || body.map(|body| of_cluster.fingerprint(body));
+    fn digests(self, cluster_master_key: &MasterKey, body: Option<&[u8]>) -> BodyDigests {
+        let fingerprint = || body.map(|body| cluster_master_key.fingerprint(body));
         let sha256 = || body.map(sha256);
         match self {
             ComparedBy::Fingerprint => BodyDigests::V1 {
@@ -99,9 +99,9 @@ pub(super) enum Comparable {
 }
 
 impl Cipher {
-    pub(super) fn new(given: Option<KmsKeys>, random: AnyRandom) -> Cipher {
+    pub(super) fn new(kms_keys: Option<KmsKeys>, random: AnyRandom) -> Cipher {
         Cipher {
-            given,
+            kms_keys,
             random,
             data_keys: Mutex::default(),
         }
@@ -110,14 +110,14 @@ impl Cipher {
     /// Encrypts bodies with the named master key.
     pub(super) fn encrypt<'c>(
         &self,
-        of_cluster: &MasterKey,
+        cluster_master_key: &MasterKey,
         named: &str,
         comparable: Comparable,
         by: ComparedBy,
         contents: impl ExactSizeIterator<Item = &'c mut Content>,
     ) -> Result<(), MasterKeyError> {
         let name = master_key_name(named);
-        let master = self.master_keys(name, of_cluster)?;
+        let master = self.master_keys(name, cluster_master_key)?;
         let master = master.first().ok_or(MasterKeyError::NotFound)?;
         // Get the nonces of all bodies with one system call.
         let mut nonces = vec![[0; 2]; contents.len()];
@@ -127,7 +127,7 @@ impl Cipher {
             let (data_key, key) = self.data_key(name, master);
             let is_compared = comparable == Comparable::Yes && content.deduplication_id.is_none();
             let compared = is_compared.then_some(&*content.body);
-            let digests = by.digests(of_cluster, compared);
+            let digests = by.digests(cluster_master_key, compared);
             let header = BodyHeader::new(name, data_key, nonce, digests);
             let mut body = header.write(content.body.len());
             let header_bytes = body.len();
@@ -142,16 +142,16 @@ impl Cipher {
     fn master_keys(
         &self,
         name: &str,
-        of_cluster: &MasterKey,
+        cluster_master_key: &MasterKey,
     ) -> Result<Vec<MasterKey>, MasterKeyError> {
         if AWS_MANAGED.contains(&name) {
-            return Ok(vec![of_cluster.clone()]);
+            return Ok(vec![cluster_master_key.clone()]);
         }
-        let derived = of_cluster.named(name);
-        let Some(given) = &self.given else {
+        let derived = cluster_master_key.named(name);
+        let Some(kms_keys) = &self.kms_keys else {
             return Ok(vec![derived]);
         };
-        match given.get(name) {
+        match kms_keys.get(name) {
             Some(KmsKey::Enabled(keys)) => Ok(keys.iter().cloned().chain([derived]).collect()),
             Some(KmsKey::Disabled) => Err(MasterKeyError::Disabled),
             None => Err(MasterKeyError::NotFound),
@@ -185,12 +185,12 @@ impl Cipher {
 
     pub(super) fn decrypt(
         &self,
-        of_cluster: &MasterKey,
+        cluster_master_key: &MasterKey,
         body: &EncryptedBody<'_>,
     ) -> Result<Vec<u8>, MasterKeyError> {
         let header = body.header;
         let read = |key: &DataKey| key.decrypt(header.nonce, body.header_bytes, body.encrypted);
-        let master_keys = self.master_keys(header.master_key, of_cluster)?;
+        let master_keys = self.master_keys(header.master_key, cluster_master_key)?;
         let known = self
             .data_keys
             .lock()
@@ -230,26 +230,26 @@ mod tests {
         }
     }
 
-    fn of_cluster() -> MasterKey {
+    fn cluster_master_key() -> MasterKey {
         MasterKey::new(Secret::new([1; 32]))
     }
 
-    fn cipher(given: Option<&str>) -> Cipher {
-        let given = given.map(|text| KmsKeys::parse(text).expect("keys"));
-        Cipher::new(given, AnyRandom::new(OsRandom))
+    fn cipher(kms_keys: Option<&str>) -> Cipher {
+        let kms_keys = kms_keys.map(|text| KmsKeys::parse(text).expect("keys"));
+        Cipher::new(kms_keys, AnyRandom::new(OsRandom))
     }
 
     fn encrypted(cipher: &Cipher, named: &str) -> Result<Content, MasterKeyError> {
         let mut content = content("text", None);
         let contents = [&mut content].into_iter();
         let by = ComparedBy::Sha256;
-        cipher.encrypt(&of_cluster(), named, Comparable::No, by, contents)?;
+        cipher.encrypt(&cluster_master_key(), named, Comparable::No, by, contents)?;
         Ok(content)
     }
 
     fn text(cipher: &Cipher, content: &Content) -> Result<Vec<u8>, MasterKeyError> {
         let body = EncryptedBody::read(&content.body).expect("it is encrypted");
-        cipher.decrypt(&of_cluster(), &body)
+        cipher.decrypt(&cluster_master_key(), &body)
     }
 
     #[tokio::test(start_paused = true)]
@@ -284,11 +284,11 @@ mod tests {
         let newer = encrypted(&changed, "alias/k").expect("encrypted");
         assert_eq!(text(&before, &newer), Err(MasterKeyError::NotFound));
 
-        for (given, why) in [
+        for (kms_keys, why) in [
             ("alias/k disabled", MasterKeyError::Disabled),
             ("", MasterKeyError::NotFound),
         ] {
-            let without = cipher(Some(given));
+            let without = cipher(Some(kms_keys));
             assert_eq!(text(&without, &content), Err(why));
             assert_eq!(encrypted(&without, "alias/k").map(|_| ()), Err(why));
             let of_sqs = encrypted(&without, "").expect("encrypted");
@@ -302,7 +302,7 @@ mod tests {
     async fn encrypted_bodies_carry_the_deduplication_digests_of_the_rules_version() {
         let digests = |by, id| {
             let mut two = [content("text", id), content("text", id)];
-            let (key, all) = (of_cluster(), two.iter_mut());
+            let (key, all) = (cluster_master_key(), two.iter_mut());
             let done = cipher(None).encrypt(&key, "", Comparable::Yes, by, all);
             done.expect("encrypted");
             let [one, other] = two.map(|it| {
@@ -317,7 +317,7 @@ mod tests {
             assert_eq!(one, other);
             one
         };
-        let known = Some(of_cluster().fingerprint(b"text"));
+        let known = Some(cluster_master_key().fingerprint(b"text"));
         let sha256 = Some(sha256(b"text"));
         for (by, compared, alone) in [
             (
@@ -375,7 +375,7 @@ mod tests {
         let cipher = cipher(None);
         let mut keys = Vec::new();
         for _ in 0..=MAX_ENCRYPTIONS {
-            keys.push(cipher.data_key("", &of_cluster()).0);
+            keys.push(cipher.data_key("", &cluster_master_key()).0);
         }
         assert!(
             keys[..MAX_ENCRYPTIONS as usize]

@@ -60,7 +60,7 @@ impl Encryption {
         command: &mut Command,
         group: &Group,
     ) -> Result<(), MasterKeyError> {
-        let Some(of_cluster) = self.of_cluster() else {
+        let Some(cluster_master_key) = self.cluster_master_key() else {
             return Ok(());
         };
         let (master_key, is_fifo, bodies): (_, _, Vec<_>) = match command {
@@ -90,7 +90,7 @@ impl Encryption {
         };
         let (by, bodies) = (self.compared_by(group), bodies.into_iter());
         self.cipher
-            .encrypt(of_cluster, &named, comparable, by, bodies)
+            .encrypt(cluster_master_key, &named, comparable, by, bodies)
     }
 
     /// Chooses the digests for new bodies, by the rules version that this node has applied.
@@ -111,7 +111,7 @@ impl Encryption {
     }
 
     /// The cluster's master key, if encryption is enabled.
-    fn of_cluster(&self) -> Option<&MasterKey> {
+    fn cluster_master_key(&self) -> Option<&MasterKey> {
         match self.mode {
             BodyEncryption::Off => None,
             BodyEncryption::On => self.keyring.bodies(),
@@ -122,7 +122,7 @@ impl Encryption {
     pub(crate) fn decrypt_reply(&self, reply: Reply) -> Reply {
         let mut outcome = reply?;
         match &mut outcome {
-            Outcome::Described(queue) if self.of_cluster().is_none() => {
+            Outcome::Described(queue) if self.cluster_master_key().is_none() => {
                 queue.attributes.encryption.sqs_managed = false;
             }
             Outcome::Received(messages) => {
@@ -143,8 +143,8 @@ impl Encryption {
     /// Decrypts the content, if it is encrypted.
     pub(crate) fn decrypt(&self, content: &mut Content) -> Result<(), MasterKeyError> {
         if let Some(body) = EncryptedBody::read(&content.body) {
-            let of_cluster = self.keyring.bodies().ok_or(MasterKeyError::NotFound)?;
-            content.body = self.cipher.decrypt(of_cluster, &body)?.into();
+            let cluster_master_key = self.keyring.bodies().ok_or(MasterKeyError::NotFound)?;
+            content.body = self.cipher.decrypt(cluster_master_key, &body)?.into();
         }
         Ok(())
     }

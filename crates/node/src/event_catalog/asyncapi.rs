@@ -141,7 +141,7 @@ fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     });
     if let Some(filter) = &subscription.filter {
         let policy = serde_json::from_str(filter.text()).unwrap_or_default();
-        let name = name_of(&policy);
+        let name = filter_field_name(&policy);
         consumer[name] = policy;
         consumer["filterPolicyScope"] = json!(match subscription.scope {
             FilterScope::MessageAttributes => "MessageAttributes",
@@ -160,7 +160,7 @@ fn operation(subscriber: &Subscriber, topic: &str) -> Value {
 
 /// The field name for a filter policy. The SNS binding supports only lists of strings and objects as rules, so other
 /// policies go into an extension field.
-fn name_of(filter_policy: &Value) -> &'static str {
+fn filter_field_name(filter_policy: &Value) -> &'static str {
     let is_known = |rule: &Value| match rule {
         Value::Array(values) => values.iter().all(Value::is_string),
         rule => rule.is_object(),

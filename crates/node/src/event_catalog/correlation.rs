@@ -17,7 +17,7 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::text_in;
 
 /// The number of recent log entries that are searched in each group.
-const ENTRIES: u64 = 50_000;
+const SEARCHED_ENTRIES: u64 = 50_000;
 /// The maximum number of events in a trace. The latest ones are kept.
 const MAX_EVENTS: usize = 200;
 
@@ -107,7 +107,7 @@ async fn add_events(
         node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content)
     };
     let past = group
-        .search_sent_messages(ENTRIES, MAX_EVENTS, is_wanted)
+        .search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted)
         .await;
     let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
     let places = found.iter().map(|sent| sent.location).collect();

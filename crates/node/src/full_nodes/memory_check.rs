@@ -61,7 +61,7 @@ struct Check {
     router: Router,
     monitor: Arc<MemoryMonitor>,
     budget: MemoryBudget,
-    sizes: BTreeMap<GroupId, Sizes>,
+    sizes: BTreeMap<GroupId, SizeHistory>,
     logged: Logged,
 }
 
@@ -194,7 +194,7 @@ impl Check {
     /// Estimates a node's level. For groups that both nodes have, the local replica's size is used instead of the reported
     /// one, because the other replica will reach that size when it has caught up.
     fn level(&self, node: u64, report: &MemoryReport, groups: &[Arc<Group>]) -> Level {
-        let percent = |size: fn(&Sizes) -> u64| {
+        let percent = |size: fn(&SizeHistory) -> u64| {
             let mut each = report.group_bytes.clone();
             let shared = groups
                 .iter()
@@ -205,7 +205,7 @@ impl Check {
         };
         Level {
             now: percent(|it| it.now),
-            peak: percent(Sizes::peak),
+            peak: percent(SizeHistory::peak),
             held: report.group_bytes.values().sum::<u64>() * 100 / report.capacity_bytes.max(1),
         }
     }
@@ -356,13 +356,13 @@ fn check_pause(reports: &MemoryReports, levels: &Levels) -> Duration {
 
 /// The size of a group's state now, and its peak since the last snapshot (a sliding-window maximum).
 #[derive(Debug, Default)]
-struct Sizes {
+struct SizeHistory {
     now: u64,
     /// Earlier sizes that no later one has reached, largest first, each with the applied index at which it ended.
     larger: VecDeque<(u64, u64)>,
 }
 
-impl Sizes {
+impl SizeHistory {
     fn add(&mut self, bytes: u64, applied_index: u64, snapshot_index: u64) {
         let before = std::mem::replace(&mut self.now, bytes);
         match self.larger.back_mut() {
@@ -394,7 +394,7 @@ mod tests {
 
     #[test]
     fn peak_counts_until_a_snapshot_has_the_smaller_state() {
-        let mut sizes = Sizes::default();
+        let mut sizes = SizeHistory::default();
         let peaks = [
             (100, 1, 0),
             (900, 2, 0),

@@ -10,7 +10,7 @@ use hyper_util::rt::TokioIo;
 use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
 /// The maximum size of a response body in [`send_request`]. Real responses are far smaller.
-const MAX_ANSWER_BYTES: usize = 8 << 20;
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
 
 /// Sends a request on a new connection, and reads the response. Redirects are not followed.
 pub(crate) async fn send_request(
@@ -23,7 +23,9 @@ pub(crate) async fn send_request(
     let mut connection = Connection::open(stream).await?;
     let answer = connection.send(request).await?;
     let status = answer.status();
-    let body = connection.read(answer.into_body(), MAX_ANSWER_BYTES).await;
+    let body = connection
+        .read(answer.into_body(), MAX_RESPONSE_BYTES)
+        .await;
     Ok((status, body?))
 }
 
@@ -64,28 +66,28 @@ impl Connection {
             sender.ready().await?;
             sender.send_request(request).await
         };
-        let answer = driven(&mut self.driver, answer).await;
+        let answer = drive_until(&mut self.driver, answer).await;
         answer.map_err(|error| error.to_string())
     }
 
-    /// Reads a response body of up to `most` bytes. The body must be read to its end before the next request is sent.
-    pub(crate) async fn read(&mut self, body: Incoming, most: usize) -> Result<Bytes, String> {
-        let body = Limited::new(body, most).collect();
-        let body = driven(&mut self.driver, body).await;
+    /// Reads a response body of up to `max_bytes` bytes. The body must be read to its end before the next request is sent.
+    pub(crate) async fn read(&mut self, body: Incoming, max_bytes: usize) -> Result<Bytes, String> {
+        let body = Limited::new(body, max_bytes).collect();
+        let body = drive_until(&mut self.driver, body).await;
         body.map(Collected::to_bytes)
             .map_err(|error| error.to_string())
     }
 
     /// Reads the next part of a response body; `None` at its end.
     pub(crate) async fn read_part(&mut self, body: &mut Incoming) -> Option<Result<Bytes, String>> {
-        let frame = driven(&mut self.driver, body.frame()).await?;
+        let frame = drive_until(&mut self.driver, body.frame()).await?;
         let part = frame.map(|frame| frame.into_data().unwrap_or_default());
         Some(part.map_err(|error| error.to_string()))
     }
 }
 
 /// Awaits `wanted` while polling `driver`, which does the I/O that `wanted` depends on.
-async fn driven<T>(driver: &mut Option<Driver>, wanted: impl Future<Output = T>) -> T {
+async fn drive_until<T>(driver: &mut Option<Driver>, wanted: impl Future<Output = T>) -> T {
     tokio::pin!(wanted);
     if let Some(running) = driver.as_mut() {
         tokio::select! {

@@ -23,6 +23,8 @@ use tokio::time::{Instant, Sleep, sleep_until, timeout};
 pub(super) const GRACE: Duration = Duration::from_secs(2);
 /// The interval at which the accept loop reports to the [`StallDetector`] while no client connects.
 const TICK: Duration = Duration::from_millis(250);
+/// A longer gap between two ticks is a stall.
+const STALL_AFTER: Duration = TICK.saturating_mul(2);
 
 /// Detects that the accept loop has not run for a while, as in a paused process. Clones share their state.
 #[derive(Clone)]
@@ -58,7 +60,7 @@ impl StallDetector {
 
     fn tick(&self) {
         let (mut ticks, now) = (self.0.lock(), Instant::now());
-        if now - ticks.last > 2 * TICK {
+        if now - ticks.last > STALL_AFTER {
             ticks.catches_up_until = now + GRACE;
         }
         ticks.last = now;
@@ -66,7 +68,7 @@ impl StallDetector {
 
     fn has_stalled(&self, now: Instant) -> bool {
         let ticks = self.0.lock();
-        now - ticks.last > 2 * TICK || now < ticks.catches_up_until
+        now - ticks.last > STALL_AFTER || now < ticks.catches_up_until
     }
 }
 

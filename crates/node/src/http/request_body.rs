@@ -21,7 +21,7 @@ use crate::body_memory::{BodyMemory, Reservation, SMALL_BYTES};
 /// fields.
 const MAX_BODY_BYTES: usize = 8 << 20;
 /// The number of bytes that a large body of unknown length reserves while it arrives.
-const LIKELY_BYTES: usize = 2 << 20;
+const UNKNOWN_LENGTH_BYTES: usize = 2 << 20;
 /// How long a client may take to send a body. Time spent waiting for memory does not count.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Limits for reading and discarding the rest of the body of a rejected request.
@@ -88,7 +88,7 @@ impl RequestBodies {
             .size_hint()
             .upper()
             .and_then(|it| usize::try_from(it).ok());
-        let length = known.unwrap_or(LIKELY_BYTES).min(MAX_BODY_BYTES);
+        let length = known.unwrap_or(UNKNOWN_LENGTH_BYTES).min(MAX_BODY_BYTES);
         let (mut whole, mut reserved) = (Vec::new(), None);
         let (mut deadline, mut _arriving) = (Instant::now() + BODY_TIMEOUT, None);
         while let Some(part) = timeout_at(deadline, self.next_part(body, reserved.is_some()))
@@ -189,10 +189,10 @@ mod tests {
 
     /// How many of six requests are refused, if four fit. The times are in seconds.
     async fn refused(upload: u64, execution: u64) -> usize {
-        let bodies = RequestBodies::new(4 * LIKELY_BYTES as u64);
+        let bodies = RequestBodies::new(4 * UNKNOWN_LENGTH_BYTES as u64);
         let part = async |_| {
             sleep(Duration::from_secs(upload) / 16).await;
-            Ok::<_, Infallible>(Frame::data(Bytes::from(vec![0; LIKELY_BYTES / 16])))
+            Ok::<_, Infallible>(Frame::data(Bytes::from(vec![0; UNKNOWN_LENGTH_BYTES / 16])))
         };
         let request = async |_| {
             let mut body = StreamBody::new(Box::pin(stream::iter(0..16).then(part)));

@@ -32,6 +32,8 @@ use crate::body_memory::BodyMemory;
 /// The maximum size of a request line with its headers. The URL may contain a message and have 64 KiB; the rest is for the
 /// headers. Longer requests are rejected with status 431.
 const MAX_HEAD_BYTES: usize = 128 << 10;
+/// The pause after a failure to accept a connection.
+const ACCEPT_ERROR_PAUSE: Duration = Duration::from_millis(50);
 /// How long running requests may take to finish when the node stops.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -126,7 +128,7 @@ pub(crate) async fn serve<L, A, F, B>(
             Err(error) => {
                 // Probably out of file descriptors: the next accept would fail at once.
                 tracing::warn!(%error, "cannot accept a client's connection");
-                sleep(Duration::from_millis(50)).await;
+                sleep(ACCEPT_ERROR_PAUSE).await;
             }
         }
     }

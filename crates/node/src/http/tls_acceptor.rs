@@ -54,11 +54,11 @@ impl TlsDetector {
         if stream.fill_buf().await?.first() != Some(&TLS_HANDSHAKE) {
             return Ok((Box::new(stream), Transport::Plain));
         }
-        let shaken = timeout(HEADER_TIMEOUT, async {
+        let handshake = timeout(HEADER_TIMEOUT, async {
             self.certificate.wait_until_set().await;
             self.acceptor.accept(stream).await
         });
-        let stream = shaken.await??;
+        let stream = handshake.await??;
         // Count the handshake as a completed request, so that the idle timeout starts anew.
         drop(requests.begin());
         Ok((Box::new(stream), Transport::Tls))

@@ -9,6 +9,8 @@ use crate::statistics::queue_history::Rates;
 
 /// How old the oldest message must be before a queue that is locked, unread or growing needs attention.
 const THRESHOLD_MILLIS: u64 = 30_000;
+/// A backlog counts as growing only if sends exceed deletes by this factor, so that fluctuations do not count.
+const GROWTH_FACTOR: f64 = 1.05;
 /// Rates below this many messages per second count as zero.
 const LEAST_RATE: f64 = 0.05;
 
@@ -153,7 +155,7 @@ impl Backlog {
         if received >= LEAST_RATE && deleted < LEAST_RATE && self.is_old() {
             return Reason::NobodyDeletes(self.rates);
         }
-        if sent > deleted * 1.05 + LEAST_RATE && self.is_old() {
+        if sent > deleted * GROWTH_FACTOR + LEAST_RATE && self.is_old() {
             return Reason::Grows(self.rates);
         }
         if deleted >= LEAST_RATE {

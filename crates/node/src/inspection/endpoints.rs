@@ -17,18 +17,18 @@ pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
         .route("/admin/overview", get(overview::overview))
         .route("/admin/log", get(raft_log::log))
         .route("/admin/queues", get(queue_endpoints::list))
-        .route("/admin/queues/{name}", get(queue_endpoints::one))
+        .route("/admin/queues/{name}", get(queue_endpoints::report))
         .route(
             "/admin/queues/{name}/history",
             get(queue_endpoints::history),
         )
         .route("/admin/queues/{name}/messages", get(peek::peek))
         .route("/admin/messages/{id}/body", get(message_trace::body))
-        .route("/admin/messages/{id}", get(message_trace::here))
+        .route("/admin/messages/{id}", get(message_trace::trace))
         .route("/admin/near-match", get(queue_endpoints::near_match))
         .route("/admin/topics", get(topics::topics))
-        .route("/admin/undelivered", get(undelivered::here))
+        .route("/admin/undelivered", get(undelivered::list))
         .route(FUNCTIONS_PATH, get(functions::list).post(functions::report))
-        .route("/admin/recording", get(recording::here))
+        .route("/admin/recording", get(recording::recording))
         .with_state(node.clone())
 }

@@ -60,7 +60,7 @@ pub(super) struct Trace {
 }
 
 /// `GET /admin/messages/{id}`: the state and the timeline of a message on this node.
-pub(super) async fn here(
+pub(super) async fn trace(
     State(node): State<Arc<InspectionContext>>,
     Path(id): Path<String>,
 ) -> Result<Json<Trace>, Refusal> {

@@ -23,7 +23,7 @@ use crate::http::refusal::Refusal;
 use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 
-const MESSAGES: usize = 20;
+const DEFAULT_MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
 /// The size limit for all bodies of one response. Further messages are listed without their bodies.
 const BODIES_BYTES: usize = 2 << 20;
@@ -62,7 +62,7 @@ pub(super) async fn peek(
 ) -> Result<Json<Value>, Refusal> {
     let search = text_in(&uri, "search").filter(|text| !text.is_empty());
     let query = PeekQuery {
-        limit: number_in(&uri, "limit", MESSAGES)?.min(MAX_MESSAGES),
+        limit: number_in(&uri, "limit", DEFAULT_MESSAGES)?.min(MAX_MESSAGES),
         after: match text_in(&uri, "after") {
             Some(_) => Some(MessageKey(number_in(&uri, "after", 0)?)),
             None => None,

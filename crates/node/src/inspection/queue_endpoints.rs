@@ -24,7 +24,7 @@ use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
 use crate::statistics::queue_history::{Curves, Window};
 
-const INTERVALS: usize = 60;
+const DEFAULT_INTERVALS: usize = 60;
 const MAX_INTERVALS: usize = 720;
 /// The highest `offset` in a cluster with queue groups, where each leader must send all its queues up to the end of the
 /// page.
@@ -82,7 +82,7 @@ pub(super) async fn list(
 }
 
 /// `GET /admin/queues/{name}`, with `&region=REGION&account=ACCOUNT` if there are several queues of this name.
-pub(super) async fn one(
+pub(super) async fn report(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,
     uri: Uri,
@@ -149,7 +149,7 @@ pub(super) async fn history(
         .local_service()
         .unwrap_or_else(|| node.groups.of_cluster().clone());
     let own = &service.queue_history;
-    let intervals = number_in(&uri, "intervals", INTERVALS)?.clamp(1, MAX_INTERVALS);
+    let intervals = number_in(&uri, "intervals", DEFAULT_INTERVALS)?.clamp(1, MAX_INTERVALS);
     let mut window = own.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);

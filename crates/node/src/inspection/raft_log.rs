@@ -12,7 +12,7 @@ use super::context::InspectionContext;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::number_in;
 
-const ENTRIES: u64 = 20;
+const DEFAULT_ENTRIES: u64 = 20;
 
 /// The end of a node's log. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
@@ -60,7 +60,7 @@ pub(super) async fn log(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<Log>, Refusal> {
-    let last = number_in(&uri, "last", ENTRIES)?;
+    let last = number_in(&uri, "last", DEFAULT_ENTRIES)?;
     let group = number_in(&uri, "group", 0)?;
     let missing = || Refusal::not_found(format!("this node has no replica of queue group {group}"));
     log_of_group(&node, group, last)

@@ -57,7 +57,7 @@ pub(crate) async fn recorded_here(
 }
 
 /// `GET /admin/recording?millis=N`, with `&group=N` for a queue group.
-pub(crate) async fn here(
+pub(crate) async fn recording(
     State(node): State<Arc<InspectionContext>>,
     uri: Uri,
 ) -> Result<Json<OwnRecording>, Refusal> {

@@ -76,7 +76,7 @@ impl Sums {
 }
 
 /// `GET /admin/undelivered`: the topics with messages that some subscriber has not received.
-pub(super) async fn here(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
+pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
     let replicas = node.groups.with_queues();
     let sum_up = move || {
         let mut sums = Sums::default();

@@ -18,8 +18,9 @@ use super::plan::{Change, MemberStatus, Plan, plan};
 use super::unresponsive::Unresponsive;
 use crate::member_list::addresses_of;
 
-/// The shortest and the longest pause between rounds. The pause doubles while nothing changes.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
+/// The pause between rounds after a change. It doubles while nothing changes, up to [`LONGEST_PAUSE`].
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
 /// How long the leader waits for a removed node to finish its clients' requests and stop.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(15);
@@ -33,13 +34,12 @@ enum Round {
 
 /// Reconciles the membership in rounds, until the node stops.
 pub(crate) async fn run(node: Arc<MembershipContext>) {
-    let [shortest, longest] = PAUSES;
-    let mut pause = shortest;
+    let mut pause = SHORTEST_PAUSE;
     let mut reconciler = Reconciler::default();
     loop {
         pause = match reconciler.run_round(&node).await {
-            Round::Changed => shortest,
-            Round::Idle => longest.min(pause * 2),
+            Round::Changed => SHORTEST_PAUSE,
+            Round::Idle => LONGEST_PAUSE.min(pause * 2),
         };
         sleep(pause).await;
     }

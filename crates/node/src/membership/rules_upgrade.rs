@@ -22,8 +22,9 @@ use zonemq_world::World;
 use super::context::MembershipContext;
 use crate::member_list::initial_members;
 
-/// The shortest and the longest pause between checks. The pause doubles while nothing changes.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// The pause between checks after a change. It doubles while nothing changes, up to [`LONGEST_PAUSE`].
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub(crate) struct RulesUpgrade {
@@ -38,8 +39,7 @@ pub(crate) struct RulesUpgrade {
 impl RulesUpgrade {
     /// Registers this node's release, and raises the rules version when that is due. Runs until the node stops.
     pub(crate) async fn run(self, node: Arc<MembershipContext>) {
-        let [shortest, longest] = PAUSES;
-        let mut pause = shortest;
+        let mut pause = SHORTEST_PAUSE;
         let mut last = None;
         loop {
             let next = self.next(&node);
@@ -49,11 +49,11 @@ impl RulesUpgrade {
             }
             // Hurry only after a new command. A node that lags behind repeats its command until it sees the effect.
             if next.is_some() && next != last {
-                pause = shortest;
+                pause = SHORTEST_PAUSE;
             }
             last = next;
             sleep(pause).await;
-            pause = longest.min(pause * 2);
+            pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
 

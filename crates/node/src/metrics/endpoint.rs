@@ -78,13 +78,13 @@ async fn text(node: Arc<MetricsContext>, named: NamedQueues) -> Result<Bytes, Sc
         .diagnosis
         .get(2 * survey::RESPONSE_TIMEOUT)
         .await;
-    let its = node.clone();
+    let context = node.clone();
     let make = move |named: &NamedQueues| {
-        let faults = its.config.faults.as_ref();
-        let faults = faults.map_or(0, |board| board.active().len());
-        let usage = its.world.usage();
-        its.metrics.render(
-            &its.groups,
+        let faults = context.config.faults.as_ref();
+        let faults = faults.map_or(0, |faults| faults.active().len());
+        let usage = context.world.usage();
+        context.metrics.render(
+            &context.groups,
             diagnosis.as_deref(),
             named,
             faults,

@@ -37,10 +37,10 @@ const EMPTY_SERIES_BYTES: usize = 492;
 
 /// The latest values of all queues. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct QueueMetrics(Arc<Mutex<Read>>);
+pub(super) struct QueueMetrics(Arc<Mutex<Snapshot>>);
 
 #[derive(Debug, Default)]
-struct Read {
+struct Snapshot {
     shown: Vec<Queue>,
     others: Others,
     /// The sent, received and deleted messages of all queues together.
@@ -90,9 +90,9 @@ impl Queue {
     }
 }
 
-impl Read {
+impl Snapshot {
     /// Selects the queues that are named or hold messages, and the busiest ones whose series fit into `max_bytes`.
-    fn of(mut all: Vec<Queue>, named: &NamedQueues, max_bytes: usize, moved: Counts) -> Read {
+    fn of(mut all: Vec<Queue>, named: &NamedQueues, max_bytes: usize, moved: Counts) -> Snapshot {
         let mut others = Others::default();
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
             // The sort is stable, so the same queues are selected each time among equally busy ones.
@@ -116,7 +116,7 @@ impl Read {
                 others.oldest_seconds = others.oldest_seconds.max(queue.oldest_seconds);
             }
         }
-        Read {
+        Snapshot {
             shown: all,
             others,
             moved,
@@ -146,9 +146,9 @@ impl QueueMetrics {
         for counts in groups.replicas().map(|it| it.message_counters.total()) {
             moved.add(counts);
         }
-        let read = Read::of(all.collect(), named, MAX_SERIES_BYTES, moved);
+        let read = Snapshot::of(all.collect(), named, MAX_SERIES_BYTES, moved);
         let uncounted_groups = groups.of_cluster().partition_readings.uncounted_groups() as u64;
-        *self.0.lock() = Read {
+        *self.0.lock() = Snapshot {
             uncounted_groups,
             ..read
         };
@@ -255,7 +255,7 @@ fn labels(key: &QueueKey) -> [(&'static str, &str); 3] {
     ]
 }
 
-impl Read {
+impl Snapshot {
     /// Writes sums over several queues.
     fn encode_sums(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let others = &self.others;
@@ -347,7 +347,7 @@ mod tests {
             ..Counts::default()
         };
         let named = NamedQueues::in_query(query).expect("valid");
-        *metrics.0.lock() = Read::of(all, &named, max_bytes, moved);
+        *metrics.0.lock() = Snapshot::of(all, &named, max_bytes, moved);
         let mut text = String::new();
         encode(&mut text, &registry).expect("text has room");
         text

@@ -17,19 +17,19 @@ use super::plan::{Candidate, plan};
 use crate::cluster_query::inspection::Inspection;
 use crate::membership::plan::voters_for_zones;
 
-/// The shortest and the longest pause between checks. The pause doubles while the placement does not change.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// The pause between checks after a change of the placement. It then doubles, up to [`LONGEST_PAUSE`].
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause while the clients of a new cluster wait for its queue groups.
 const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
 /// Publishes and updates the placement, until the node stops.
 pub(crate) async fn run(node: Arc<PlacementContext>) {
-    let [shortest, longest] = PAUSES;
-    let (mut pause, warnings) = (shortest, LogThrottle::default());
+    let (mut pause, warnings) = (SHORTEST_PAUSE, LogThrottle::default());
     loop {
         let members = node.groups.members();
         if publish(&node, &members) {
-            pause = shortest;
+            pause = SHORTEST_PAUSE;
         }
         if let Some(command) = next(&node, &members, &warnings).await {
             // A new cluster must record first whether it requires signatures, since it is no longer new once it has queue
@@ -42,7 +42,11 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
         }
         sleep(pause).await;
         let is_urgent = members.is_bootstrapping() || node.router.awaits_queue_groups();
-        pause = (pause * 2).min(if is_urgent { BOOTSTRAP_PAUSE } else { longest });
+        pause = (pause * 2).min(if is_urgent {
+            BOOTSTRAP_PAUSE
+        } else {
+            LONGEST_PAUSE
+        });
     }
 }
 
@@ -93,7 +97,7 @@ async fn next(
                 tracing::warn!("{why}");
             }
         };
-        return founding(node, members, node.config.queue_groups)
+        return bootstrap_command(node, members, node.config.queue_groups)
             .await
             .inspect_err(warn)
             .ok();
@@ -125,7 +129,7 @@ fn place(members: &Members, placement: Placement) -> Command {
 }
 
 /// The command that creates `groups` queue groups. Fails unless all nodes respond.
-pub(crate) async fn founding(
+pub(crate) async fn bootstrap_command(
     node: &PlacementContext,
     members: &Members,
     groups: u32,

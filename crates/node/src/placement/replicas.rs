@@ -59,7 +59,7 @@ impl Replicas {
                 tasks.spawn(exchange::run(node.clone()));
             }
             while let Some((id, leader)) = leaders.next_if(|(id, _)| id.0 as usize <= groups) {
-                let keeper = ReplicaSupervisor {
+                let supervisor = ReplicaSupervisor {
                     node: node.clone(),
                     host: self.host.clone(),
                     id,
@@ -69,7 +69,9 @@ impl Replicas {
                     self.stored.remove(&id).unwrap_or_default(),
                     self.ended.clone(),
                 );
-                tasks.spawn(async move { drop(ended.send_replace(Some(keeper.run(log).await))) });
+                tasks.spawn(
+                    async move { drop(ended.send_replace(Some(supervisor.run(log).await))) },
+                );
             }
             // The wait cannot fail, because the sender lives as long as the node.
             let _ = placed.changed().await;

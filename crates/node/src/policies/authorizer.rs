@@ -67,7 +67,7 @@ type Policies = BTreeMap<String, Option<Arc<Policy>>>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Age {
     /// The policy was set when requests had [fewer condition keys](Policy::legacy).
-    Earlier,
+    Legacy,
     /// The policy was set when ARNs had [no AWS partitions](Policy::without_partitions) such as `aws-iso`.
     WithoutPartitions,
     Current,
@@ -130,7 +130,7 @@ impl Authorizer {
             resources: state,
             keys,
         } = states.into();
-        let own = match who {
+        let key_policy = match who {
             VerifiedIdentity::User(_) => {
                 // The node that received the request may not know yet that the key was disabled.
                 let id = by.principal.as_deref().unwrap_or_default();
@@ -153,7 +153,7 @@ impl Authorizer {
         for requested in requested_actions(state, by, command) {
             let action = display_name(&requested.action);
             let allows_topic = |topic| self.allows_topic(state, &requested, topic, now);
-            let why = match self.decide(&requested, &context, own).0 {
+            let why = match self.decide(&requested, &context, key_policy).0 {
                 Decision::Allowed => continue,
                 _ if requested.topic.is_some_and(allows_topic) => continue,
                 Decision::Denied(Kind::Resource) => {
@@ -197,12 +197,12 @@ impl Authorizer {
         matches!(says, Some(PolicyDecision::Allow(_)))
     }
 
-    /// Decides on an action of a caller, whose access key has the policy `own`, or none.
+    /// Decides on an action of a caller, whose access key has the policy `key_policy`, or none.
     fn decide(
         &self,
         requested: &RequestedAction<'_>,
         context: &RequestContext<'_>,
-        own: Option<AttachedPolicy<'_>>,
+        key_policy: Option<AttachedPolicy<'_>>,
     ) -> (Decision, PolicyResults) {
         let RequestContext { state, by, who, .. } = context;
         let account = &by.account;
@@ -222,13 +222,18 @@ impl Authorizer {
             None => PolicyDecision::Deny(None),
         };
         let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
-        let identity_decision = |own: AttachedPolicy<'_>| {
-            let own_decision = says(Kind::Identity, own.text, own.age, &requested.action);
-            match requested.formerly {
+        let identity_decision = |key_policy: AttachedPolicy<'_>| {
+            let own_decision = says(
+                Kind::Identity,
+                key_policy.text,
+                key_policy.age,
+                &requested.action,
+            );
+            match requested.legacy_action {
                 Some(action)
-                    if own_decision == PolicyDecision::Nothing && own.age == Age::Earlier =>
+                    if own_decision == PolicyDecision::Nothing && key_policy.age == Age::Legacy =>
                 {
-                    says(Kind::Identity, own.text, own.age, action)
+                    says(Kind::Identity, key_policy.text, key_policy.age, action)
                 }
                 _ => own_decision,
             }
@@ -237,7 +242,7 @@ impl Authorizer {
             resource: requested.policy.map_or(PolicyDecision::Nothing, |text| {
                 says(Kind::Resource, text, age, &requested.action)
             }),
-            identity: own.map(identity_decision),
+            identity: key_policy.map(identity_decision),
         };
         let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
         let is_root_repair = is_owner
@@ -320,9 +325,10 @@ impl Authorizer {
         &self,
         requested: &RequestedAction<'_>,
         context: &RequestContext<'_>,
-        own: Option<AttachedPolicy<'_>>,
+        key_policy: Option<AttachedPolicy<'_>>,
     ) -> String {
-        let (decision, PolicyResults { resource, identity }) = self.decide(requested, context, own);
+        let (decision, PolicyResults { resource, identity }) =
+            self.decide(requested, context, key_policy);
         let named = |sid: Option<String>| match sid {
             Some(sid) => format!("the statement {sid:?}"),
             None => "a statement without a Sid".to_owned(),
@@ -331,7 +337,7 @@ impl Authorizer {
             let read = Policy::read(kind, text.unwrap_or_default());
             read.err().map(|error| error.to_string())
         };
-        let own = own.map(|own| own.text);
+        let key_policy = key_policy.map(|key_policy| key_policy.text);
         let explanation = match (decision, resource, identity) {
             (Decision::Allowed, PolicyDecision::Deny(_), _) => {
                 "allowed: the operator can always repair a policy".to_owned()
@@ -359,7 +365,7 @@ impl Authorizer {
                 }
             }
             (Decision::Denied(_), _, Some(PolicyDecision::Deny(sid))) => {
-                match parse_error(Kind::Identity, own) {
+                match parse_error(Kind::Identity, key_policy) {
                     None => format!(
                         "denied: {} of the access key's policy denies it",
                         named(sid)
@@ -379,7 +385,7 @@ impl Authorizer {
             ) => "denied: this is for the queue's own account, whatever a policy says".to_owned(),
             _ => "denied: no statement allows it".to_owned(),
         };
-        explanation + &absent_keys(requested.policy, own)
+        explanation + &absent_keys(requested.policy, key_policy)
     }
 
     /// The parsed policy; `None` if it is invalid.
@@ -394,7 +400,7 @@ impl Authorizer {
         }
         let policy = Policy::read(kind, text).ok();
         let policy = policy.map(|policy| match age {
-            Age::Earlier => policy.legacy(),
+            Age::Legacy => policy.legacy(),
             Age::WithoutPartitions => policy.without_partitions(),
             Age::Current => policy,
         });
@@ -434,7 +440,7 @@ fn attached_policy<'r>(state: &'r State, id: &'r str) -> Option<AttachedPolicy<'
 
 fn age_of(state: &State, of: PolicyOf<'_>) -> Age {
     if state.is_legacy_policy(of) {
-        Age::Earlier
+        Age::Legacy
     } else if state.is_policy_without_partitions(of) {
         Age::WithoutPartitions
     } else {

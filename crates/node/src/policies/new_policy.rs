@@ -7,6 +7,8 @@ use zonemq_queue::command::Command;
 use zonemq_queue::queues::attributes::Change;
 use zonemq_queue::topics::command::TopicCommand;
 
+/// The maximum number of unknown actions that are reported for one policy.
+const MAX_WARNINGS: usize = 20;
 /// The error message for a policy for which [`needs_next_rules`] holds, while the cluster has an older rules version.
 pub(crate) const NEEDS_NEXT_RULES: &str = "Policies can have condition keys that requests never have, default values of variables, and ARNs of the \
      partitions aws-eusc and aws-iso ten minutes after all nodes run a release that supports them (rules version 10): \
@@ -49,7 +51,11 @@ pub fn unknown_actions(policy: &str) -> Vec<String> {
     let mut unknown = Vec::from_iter(Policy::actions_besides(policy, &known));
     // Actions of other services are rarely mistakes, so they come last.
     unknown.sort_by_key(|it| !it.starts_with("sqs:") && !it.starts_with("sns:"));
-    unknown.into_iter().take(20).map(sentence).collect()
+    unknown
+        .into_iter()
+        .take(MAX_WARNINGS)
+        .map(sentence)
+        .collect()
 }
 
 /// A policy that a command sets.

@@ -17,7 +17,7 @@ pub(super) struct RequestedAction<'r> {
     pub(super) of: Option<PolicyOf<'r>>,
     /// The action that covered this one in earlier releases. It is still sufficient for an access key with a [policy from
     /// that time](zonemq_queue::cluster::legacy_policies).
-    pub(super) formerly: Option<&'static str>,
+    pub(super) legacy_action: Option<&'static str>,
     /// Set if the action is the permission of this topic to send to a subscribed queue. The queue's policy may grant it
     /// either to the topic or to the caller.
     pub(super) topic: Option<&'r TopicKey>,
@@ -33,7 +33,7 @@ pub(super) fn requested_actions<'r>(
     let first = main_action(state, by, command);
     let others = match command {
         Command::CreateQueue { queue, tags, .. } if !tags.is_empty() => vec![RequestedAction {
-            formerly: Some("sqs:CreateQueue"),
+            legacy_action: Some("sqs:CreateQueue"),
             ..RequestedAction::in_account(by, "sqs:TagQueue", queue.arn())
         }],
         // Moving messages means to receive, delete and send them.
@@ -51,7 +51,7 @@ pub(super) fn requested_actions<'r>(
         }
         Command::Topic(on_topic) => match &**on_topic {
             TopicCommand::Create { topic, tags, .. } if !tags.is_empty() => vec![RequestedAction {
-                formerly: Some("sns:CreateTopic"),
+                legacy_action: Some("sns:CreateTopic"),
                 ..RequestedAction::in_account(by, "sns:TagResource", topic.arn())
             }],
             // Only queues of this Raft group are checked here. Every other queue is checked by its own group.
@@ -136,7 +136,7 @@ impl<'r> RequestedAction<'r> {
             owner: &queue.account,
             policy: state.queue_policy(queue)?,
             of: Some(PolicyOf::Queue(queue)),
-            formerly: None,
+            legacy_action: None,
             topic: None,
         })
     }
@@ -153,7 +153,7 @@ impl<'r> RequestedAction<'r> {
             owner: &queue.account,
             policy: state.queue_policy(queue).flatten(),
             of: Some(PolicyOf::Queue(queue)),
-            formerly: None,
+            legacy_action: None,
             topic: Some(topic),
         }
     }
@@ -166,7 +166,7 @@ impl<'r> RequestedAction<'r> {
             owner: &by.account,
             policy: None,
             of: None,
-            formerly: None,
+            legacy_action: None,
             topic: None,
         }
     }
@@ -187,7 +187,7 @@ impl<'r> RequestedAction<'r> {
             TopicCommand::ConfirmWith { topic, token, .. } => {
                 let topic = state.topics().topic_of_token(*token).unwrap_or(topic);
                 Some(RequestedAction {
-                    formerly: Some("sns:Subscribe"),
+                    legacy_action: Some("sns:Subscribe"),
                     ..RequestedAction::in_account(by, &action, topic.arn())
                 })
             }
@@ -201,7 +201,7 @@ impl<'r> RequestedAction<'r> {
                     return None;
                 }
                 Some(RequestedAction {
-                    formerly: Some("sns:Subscribe"),
+                    legacy_action: Some("sns:Subscribe"),
                     ..RequestedAction::of_subscription(state, by, topic, *subscription, action)?
                 })
             }
@@ -262,7 +262,7 @@ impl<'r> RequestedAction<'r> {
             owner: &topic.account,
             policy: state.topics().get(topic)?.policy(),
             of: Some(PolicyOf::Topic(topic)),
-            formerly: None,
+            legacy_action: None,
             topic: None,
         })
     }

@@ -24,7 +24,7 @@ pub(crate) struct RouterGrant {
 }
 
 /// How many milliseconds a router's estimate of this node's clock may be ahead. A grant from further ahead is ignored.
-const ROUNDING: u64 = 10;
+const MAX_CLOCK_LEAD_MILLIS: u64 = 10;
 
 #[derive(Debug)]
 pub(crate) struct RouterLeases {
@@ -57,7 +57,9 @@ impl RouterLeases {
             all.retain(|_, lease| lease.is_shared());
         }
         let lease = all.entry(grant.lease).or_default();
-        if (self.first_reading..=self.clock_millis() + ROUNDING).contains(&grant.at_millis) {
+        if (self.first_reading..=self.clock_millis() + MAX_CLOCK_LEAD_MILLIS)
+            .contains(&grant.at_millis)
+        {
             lease.renew(Grant {
                 at: Instant::now().min(
                     self.started + Duration::from_millis(grant.at_millis - self.first_reading),

@@ -87,7 +87,7 @@ impl Monitor {
             }
             self.publish(&ranking, &nodes);
             // The channel never closes, because this task holds the sender `observe`.
-            let Some((address, observation, way)) = observations.recv().await else {
+            let Some((address, observation, details)) = observations.recv().await else {
                 return;
             };
             if cluster.note(&address, &observation, members.contains(&address)) {
@@ -101,7 +101,7 @@ impl Monitor {
             // request that was meant for that member.
             if let (Observation::Reported(_), Some((node, _))) = (&observation, nodes.get(&address))
             {
-                node.set_probed(way);
+                node.set_probed(details);
             }
             ranking.note(address, observation, Instant::now());
             members = ranking.members().unwrap_or(members);
@@ -149,8 +149,10 @@ async fn keep_probing(
 ) {
     let mut connection = None;
     // An error means that the monitor has ended, which ends this task too.
-    let announce = async |observation, way| {
-        let _ = observe.send((node.address.clone(), observation, way)).await;
+    let announce = async |observation, probed| {
+        let _ = observe
+            .send((node.address.clone(), observation, probed))
+            .await;
     };
     loop {
         let mut probe = pin!(probe(&node, &mut connection, &keys));
@@ -210,14 +212,14 @@ async fn get<T: DeserializeOwned>(
     let mut request = request.map_err(|error| Observation::Refused(error.to_string()))?;
     (request.headers_mut()).insert(HOST, HeaderValue::from_static("localhost"));
     // The probe names a caller whose address has no privileges. It claims TLS, so that a node which requires TLS answers.
-    let nobody = Caller {
+    let unprivileged = Caller {
         address: SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         transport: Transport::Tls,
         port: 0,
         grant: node.grant(),
         receive: None,
     };
-    nobody.add_to(&mut request, key);
+    unprivileged.add_to(&mut request, key);
     kept.take_if(|connection| !connection.is_open());
     let mut connection = match kept.take() {
         Some(connection) => connection,

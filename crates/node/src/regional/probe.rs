@@ -26,7 +26,7 @@ use crate::tls::certificate::Certificate;
 pub(super) const REPORT_PATH: &str = "/admin/router";
 pub(super) const CERTIFICATE_PATH: &str = "/admin/router/certificate";
 /// The label that is authenticated with an encrypted certificate, so that it cannot be passed off as another secret.
-const SEALED: &str = "the certificate of a router";
+const SEAL_LABEL: &str = "the certificate of a router";
 /// The maximum number of names that a router may request for its certificate. Further names are ignored.
 const MAX_NAMES: usize = 100;
 /// A peer that has not answered a ping for this long is unreachable. Followers wait about as long for their leader.
@@ -58,7 +58,7 @@ impl SealedCertificate {
     /// Decrypts the certificate. Returns `None` if the node does not have this cluster key.
     pub(super) fn open(&self, key: &ClusterKey) -> Option<Certificate> {
         let sealer = Sealer::of_cluster(key);
-        let open = |sealed: &String| sealer.open(SEALED, &from_hex(sealed)?).ok();
+        let open = |sealed: &String| sealer.open(SEAL_LABEL, &from_hex(sealed)?).ok();
         let pem = self.sealed.iter().find_map(open)?;
         Certificate::from_pem(pem.expose(), pem.expose()).ok()
     }
@@ -139,7 +139,7 @@ async fn certificate(
     let pem = issue_for_router(&node, names).await?;
     let seal = |key: &ClusterKey| {
         let nonce = nonce(node.world.random());
-        to_hex(&Sealer::of_cluster(key).seal(SEALED, pem.expose().as_bytes(), nonce))
+        to_hex(&Sealer::of_cluster(key).seal(SEAL_LABEL, pem.expose().as_bytes(), nonce))
     };
     let sealed = node.config.cluster_keys.iter().map(seal).collect();
     Ok(Json(SealedCertificate { sealed }))

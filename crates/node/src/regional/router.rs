@@ -58,10 +58,10 @@ use crate::tls::certificate::ShownCertificate;
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
 const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
 /// After the start, requests wait this long for the nodes to answer their probes.
-const FIRST_ANSWERS: Duration = Duration::from_secs(2);
+const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);
 const RESUME_PAUSE: Duration = Duration::from_millis(20);
 /// How long a receive whose lease has ended still waits for a reply that may be on its way.
-const LAST_REPLY: Duration = Duration::from_millis(500);
+const LAST_REPLY_WAIT: Duration = Duration::from_millis(500);
 
 /// The configuration of a [`RegionalRouter`].
 #[derive(Debug)]
@@ -305,7 +305,7 @@ impl Forwarder {
                 .attempt(&node, connection, request, caller, needed)
                 .await
             {
-                Ok(response) if is_resumable && is_last_failure(&response) => {
+                Ok(response) if is_resumable && is_shutdown_response(&response) => {
                     format!(
                         "The node at {} has given up this receive; it may be sent again.",
                         node.address
@@ -349,7 +349,7 @@ impl Forwarder {
         let lease = caller.grant.map(|it| it.lease);
         let has_no_lease = async {
             node.until_lease_ends(caller.receive.and(lease)?).await;
-            Box::pin(sleep(LAST_REPLY)).await;
+            Box::pin(sleep(LAST_REPLY_WAIT)).await;
             Some("another request there has failed".to_owned())
         };
         let result = tokio::select! {
@@ -370,7 +370,7 @@ impl Forwarder {
         if self.choice.borrow().nodes.is_empty() {
             let mut choice = self.choice.clone();
             let _ = Box::pin(timeout_at(
-                self.started + FIRST_ANSWERS,
+                self.started + FIRST_PROBE_WAIT,
                 choice.wait_for(|it| !it.nodes.is_empty()),
             ))
             .await;
@@ -397,7 +397,7 @@ impl Forwarder {
 }
 
 /// Whether a response is a 503 that also closes the connection, as a node sends when it shuts down.
-fn is_last_failure<B>(response: &Response<B>) -> bool {
+fn is_shutdown_response<B>(response: &Response<B>) -> bool {
     response.status() == StatusCode::SERVICE_UNAVAILABLE
         && response
             .headers()

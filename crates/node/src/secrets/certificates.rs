@@ -26,8 +26,9 @@ const SECRET: &str = "the authority for certificates of nodes";
 /// The error message while the cluster has no certificate authority.
 const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority, and ten \
                        minutes after all nodes run a release that supports it";
-/// The first and the longest pause between attempts. The pause doubles each time.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// The first pause between attempts to get a certificate. It doubles each time, up to [`LONGEST_PAUSE`].
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The names for a certificate: the host names and addresses by which clients reach this node, and those in `more`.
 fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
@@ -71,19 +72,19 @@ async fn cluster_authority(node: &SecretsContext) -> Result<Option<Authority>, A
 
 /// Issues a certificate for this node, and serves it.
 pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: ShownCertificate) {
-    let [mut pause, longest] = PAUSES;
+    let mut pause = SHORTEST_PAUSE;
     let mut is_logged = false;
     loop {
         let issued = match cluster_authority(&node).await {
             Ok(Some(authority)) => authority.issue(node.config.id, names(&node.config, Vec::new())),
             // There is no majority yet, or some nodes run an earlier release.
             Ok(None) => {
-                if pause == longest && !is_logged {
+                if pause == LONGEST_PAUSE && !is_logged {
                     is_logged = true;
                     tracing::warn!("TLS is not available yet: {NOT_YET}");
                 }
                 sleep(pause).await;
-                pause = longest.min(pause * 2);
+                pause = LONGEST_PAUSE.min(pause * 2);
                 continue;
             }
             Err(error) => Err(error),

@@ -13,8 +13,9 @@ use zonemq_world::World;
 
 use super::context::SecretsContext;
 
-/// The first and the longest pause between the rounds of [`wrap_for_all_keys`]. The pause doubles each time.
-const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// The first pause between the rounds of [`wrap_for_all_keys`]. It doubles each time, up to [`LONGEST_PAUSE`].
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The cluster's secret of this name. If there is none, `make` creates it, and the first one in the log is used by
 /// all nodes. `None` if the cluster has no key or no majority, or runs nodes of a release without shared secrets.
@@ -60,11 +61,11 @@ pub(crate) async fn ensure_key(node: &SecretsContext) {
 /// A background task that stores a copy of the key for secrets under each cluster key of this node (see
 /// `encryption/keyring.rs`). Logs an error if none of this node's keys decrypts the data.
 pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
-    let [mut pause, longest] = PAUSES;
+    let mut pause = SHORTEST_PAUSE;
     let mut reported = None;
     loop {
         sleep(pause).await;
-        pause = longest.min(pause * 2);
+        pause = LONGEST_PAUSE.min(pause * 2);
         let missing = node.keyring.missing_key(node.config.last_key.as_ref());
         if let Some(missing) = missing.as_ref().filter(|_| missing != reported) {
             tracing::error!(

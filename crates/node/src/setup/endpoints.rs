@@ -31,7 +31,7 @@ async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refus
     let Some(file) = file.filter(|_| node.readiness.is_file_pending()) else {
         return Err(nothing_pending());
     };
-    let applied = queue_file::file(&node).await;
+    let applied = queue_file::apply(&node).await;
     applied.map_err(|why| Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, why))?;
     Ok(leftovers::of(&node, file).await?.join("\n"))
 }

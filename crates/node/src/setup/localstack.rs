@@ -190,7 +190,7 @@ async fn find(node: &ApiContext, peek: &Peek) -> Result<Option<Preview>, String>
     if let Some(found) = preview(&node.router, &peek.queue, query).await? {
         return Ok(Some(found));
     }
-    match queue_lookup::meant(node, &peek.queue, peek.is_region_open).await? {
+    match queue_lookup::intended_queue(node, &peek.queue, peek.is_region_open).await? {
         Some(queue) => preview(&node.router, &queue, query).await,
         None => Ok(None),
     }

@@ -17,14 +17,14 @@ use zonemq_admin::responses::HandOver;
 use zonemq_raft::{GroupMembers, TimeRange, time_to_majority};
 
 /// A leader hands over if its commits take this many times as long as those of another voter, and [`MARGIN`] more.
-const FACTOR: u32 = 2;
+const SLOWNESS_FACTOR: u32 = 2;
 /// A difference below this is not worth the pause that a transfer of leadership causes.
 const MARGIN: Duration = Duration::from_millis(5);
 /// A node whose tasks wait for a processor also reads the answers to its pings late. So the margin grows by this many times
 /// the delay of its timers.
 const SCHEDULING_DELAY_FACTOR: u32 = 4;
 /// Round trips below this are never a reason to move leadership, so nothing more needs to be measured.
-pub(super) const NEAR: Duration = MARGIN.saturating_mul(FACTOR);
+pub(super) const NEAR_ROUND_TRIP: Duration = MARGIN.saturating_mul(SLOWNESS_FACTOR);
 /// How long a new leader stays after a transfer that has not helped (see `has_slowness_followed`).
 const FUTILE_PAUSE_SECONDS: u64 = 600;
 /// Below this write rate, the load cannot be the reason why a leader's links are slow.
@@ -102,7 +102,7 @@ impl Voters<'_> {
                 .worst_commit_time(id)
                 .filter(|_| is_able)?
                 .max(times.sync?.worst);
-            let is_faster = after.saturating_mul(FACTOR).saturating_add(margin) <= before;
+            let is_faster = after.saturating_mul(SLOWNESS_FACTOR).saturating_add(margin) <= before;
             is_faster.then_some((times.leads, after, id))
         });
         let (_, after, id) = faster.min()?;
@@ -137,7 +137,7 @@ impl Voters<'_> {
                 && it.seconds_ago < FUTILE_PAUSE_SECONDS
                 && leader
                     .shortest_round_trip
-                    .is_none_or(|now| now * FACTOR > before)
+                    .is_none_or(|now| now * SLOWNESS_FACTOR > before)
         })
     }
 

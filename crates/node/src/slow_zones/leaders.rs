@@ -14,7 +14,7 @@ use zonemq_recording::EventKind;
 use zonemq_wal::Stats;
 
 use super::context::SlowZonesContext;
-use super::decision::{Leader, NEAR, Successor, Voters};
+use super::decision::{Leader, NEAR_ROUND_TRIP, Successor, Voters};
 
 /// The pause between two decisions.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ impl Term {
             let known = self.leader.shortest_round_trip.into_iter();
             self.leader.shortest_round_trip = known.chain(round_trip).min();
         }
-        if round_trip.is_some_and(|it| it < NEAR) {
+        if round_trip.is_some_and(|it| it < NEAR_ROUND_TRIP) {
             return None;
         }
         let mut times = node.survey(&members.all_voters());
@@ -177,8 +177,9 @@ impl SlowZonesContext {
             times: &self.survey(&members.all_voters()),
         };
         let link = self.router.peers.round_trips(wanted, |it| it.range(now));
-        let is_near =
-            link.is_some_and(|it| it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR);
+        let is_near = link.is_some_and(|it| {
+            it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP
+        });
         let was_never_slow = voters
             .times
             .get(&wanted)

@@ -85,7 +85,7 @@ impl Counts {
 #[derive(Debug)]
 pub(crate) struct CountedRequest {
     queue: CountedQueue,
-    handles: Handles,
+    handles: RequestDetails,
 }
 
 #[derive(Debug)]
@@ -97,7 +97,7 @@ enum CountedQueue {
 
 /// The details of a request that its events need, but that its reply does not repeat: visibility timeouts and message keys.
 #[derive(Debug)]
-enum Handles {
+enum RequestDetails {
     None,
     Received(Seconds),
     Deleted(Box<[MessageKey]>),
@@ -114,7 +114,7 @@ impl MessageCounters {
     ) -> Option<CountedRequest> {
         let (queue, handles) = match command {
             Command::SendMessages { queue, .. } | Command::DeleteMessagesById { queue, .. } => {
-                (queue, Handles::None)
+                (queue, RequestDetails::None)
             }
             Command::ReceiveMessages {
                 queue,
@@ -122,15 +122,18 @@ impl MessageCounters {
                 ..
             } => {
                 let timeout = visibility_timeout.or_else(|| default_timeout(queue));
-                (queue, Handles::Received(timeout.unwrap_or(Seconds(0))))
+                (
+                    queue,
+                    RequestDetails::Received(timeout.unwrap_or(Seconds(0))),
+                )
             }
             Command::DeleteMessages { queue, handles } => {
                 let keys = handles.iter().map(|handle| handle.message);
-                (queue, Handles::Deleted(keys.collect()))
+                (queue, RequestDetails::Deleted(keys.collect()))
             }
             Command::ChangeMessageVisibilities { queue, changes } => {
                 let changes = changes.iter().map(|(handle, to)| (handle.message, *to));
-                (queue, Handles::Hidden(changes.collect()))
+                (queue, RequestDetails::Hidden(changes.collect()))
             }
             _ => return None,
         };
@@ -155,13 +158,13 @@ impl MessageCounters {
                 None => return self.total.count(outcome, &request.handles),
             },
         };
-        if matches!(request.handles, Handles::Received(_)) {
+        if matches!(request.handles, RequestDetails::Received(_)) {
             counters.last_receive.store(now.0, Ordering::Relaxed);
         }
         self.total.count(outcome, &request.handles);
         counters.counters.count(outcome, &request.handles);
         self.events
-            .record(now, &counters.queue, happened(outcome, &request.handles));
+            .record(now, &counters.queue, events_of(outcome, &request.handles));
     }
 
     /// Notes that a receiver of this queue waited until now.
@@ -283,12 +286,12 @@ impl MessageCounters {
 }
 
 impl Counters {
-    fn count(&self, outcome: &Outcome, handles: &Handles) {
+    fn count(&self, outcome: &Outcome, handles: &RequestDetails) {
         let (counter, count) = match (outcome, handles) {
             (Outcome::Sent(each), _) => (&self.sent, each.iter().flatten().count()),
             (Outcome::Received(messages), _) => (&self.received, messages.len()),
             (Outcome::Notified(messages), _) => (&self.received, messages.len()),
-            (Outcome::Each(each), Handles::Deleted(_)) => {
+            (Outcome::Each(each), RequestDetails::Deleted(_)) => {
                 (&self.deleted, each.iter().flatten().count())
             }
             (Outcome::DeletedById(ids), _) => (&self.deleted, ids.len()),
@@ -299,14 +302,14 @@ impl Counters {
 }
 
 /// Derives the events of single messages from a request and its reply.
-fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
+fn events_of(outcome: &Outcome, handles: &RequestDetails) -> Vec<EventKind> {
     let sent = |message: &SentMessage| EventKind::Sent(message.id);
     let received = |message: &ReceivedMessage| EventKind::Received {
         message: message.id,
         key: message.receipt_handle.message,
         receive_count: message.receive_count,
         timeout: match handles {
-            Handles::Received(timeout) => *timeout,
+            RequestDetails::Received(timeout) => *timeout,
             _ => Seconds(0),
         },
     };
@@ -314,11 +317,11 @@ fn happened(outcome: &Outcome, handles: &Handles) -> Vec<EventKind> {
         (Outcome::Sent(each), _) => each.iter().flatten().map(sent).collect(),
         (Outcome::Received(messages), _) => messages.iter().map(received).collect(),
         (Outcome::Notified(each), _) => each.iter().map(|it| received(&it.message)).collect(),
-        (Outcome::Each(each), Handles::Deleted(keys)) => {
+        (Outcome::Each(each), RequestDetails::Deleted(keys)) => {
             let deleted = each.iter().zip(keys).filter(|(result, _)| result.is_ok());
             deleted.map(|(_, key)| EventKind::Deleted(*key)).collect()
         }
-        (Outcome::Each(each), Handles::Hidden(changes)) => {
+        (Outcome::Each(each), RequestDetails::Hidden(changes)) => {
             let hidden = each
                 .iter()
                 .zip(changes)

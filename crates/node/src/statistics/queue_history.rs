@@ -78,7 +78,7 @@ struct Copies(BTreeMap<u64, History>);
 /// The records of one run of one replica.
 #[derive(Debug, Default)]
 struct History {
-    queues: BTreeMap<QueueKey, Known>,
+    queues: BTreeMap<QueueKey, KnownQueue>,
     /// The number for the next new queue. Points refer to queues by number, and numbers are never reused.
     next_number: u32,
     steps: VecDeque<Step>,
@@ -93,7 +93,7 @@ struct History {
 
 /// A queue's number, and its values in the last record, from which the next changes are computed.
 #[derive(Clone, Copy, Debug, Default)]
-struct Known {
+struct KnownQueue {
     number: u32,
     /// The time of the first record that included the queue.
     since: Millis,
@@ -106,10 +106,12 @@ impl Holds {
     fn of(record: &QueueRecord) -> Holds {
         let holds = record.reading.holds;
         Holds {
-            visible: small(holds.visible),
-            in_flight: small(holds.in_flight),
-            delayed: small(holds.delayed),
-            waiting_since: record.waiting_since.map_or(0, |at| small(at.0 / 1000)),
+            visible: saturating_u32(holds.visible),
+            in_flight: saturating_u32(holds.in_flight),
+            delayed: saturating_u32(holds.delayed),
+            waiting_since: record
+                .waiting_since
+                .map_or(0, |at| saturating_u32(at.0 / 1000)),
         }
     }
 }
@@ -244,7 +246,7 @@ impl QueueHistory {
 }
 
 /// Narrows a count to 32 bits, which is enough for the traffic of a few seconds and for the messages in a queue.
-fn small(count: u64) -> u32 {
+fn saturating_u32(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
@@ -266,10 +268,10 @@ impl History {
             let known = if let Some(known) = self.queues.get_mut(&reading.key) {
                 known
             } else {
-                let known = Known {
+                let known = KnownQueue {
                     number: self.next_number,
                     since: at,
-                    ..Known::default()
+                    ..KnownQueue::default()
                 };
                 self.next_number += 1;
                 self.queues.entry(reading.key.clone()).or_insert(known)
@@ -278,7 +280,8 @@ impl History {
                 continue;
             }
             // If a counter has gone down, the queue was deleted and created again, and counts from zero.
-            let since = |now: u64, before: u64| small(now.checked_sub(before).unwrap_or(now));
+            let since =
+                |now: u64, before: u64| saturating_u32(now.checked_sub(before).unwrap_or(now));
             changed.push(Point {
                 number: known.number,
                 holds,
@@ -405,7 +408,7 @@ impl History {
             return Rates::default();
         };
         let steps = self.steps.iter().rev().take(RATE_STEPS);
-        let seconds = STEP.as_secs_f64() * f64::from(small(steps.len().max(1) as u64));
+        let seconds = STEP.as_secs_f64() * f64::from(saturating_u32(steps.len().max(1) as u64));
         let points: Vec<&Point> = steps.filter_map(|step| step.point(known.number)).collect();
         let rate = |of: fn(&Point) -> u32| {
             let counts = points.iter().map(|point| f64::from(of(point)));

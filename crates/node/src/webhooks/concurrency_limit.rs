@@ -33,9 +33,9 @@ pub(super) struct ConcurrencyLimit {
     limit: usize,
     open: usize,
     /// The slow start threshold. Below it, each fast response raises the limit by one. From it on, `limit` responses do.
-    slow_growth_from: usize,
+    slow_start_threshold: usize,
     /// The fast responses since the limit last changed.
-    answers: usize,
+    fast_responses: usize,
     round: Round,
 }
 
@@ -44,8 +44,8 @@ impl Default for ConcurrencyLimit {
         ConcurrencyLimit {
             limit: MIN_LIMIT,
             open: 0,
-            slow_growth_from: MAX_LIMIT,
-            answers: 0,
+            slow_start_threshold: MAX_LIMIT,
+            fast_responses: 0,
             round: Round(0),
         }
     }
@@ -77,8 +77,8 @@ impl ConcurrencyLimit {
             Load::Answered(after) if after < FAST_RESPONSE && self.free() == 0 => self.grow(),
             Load::Overloaded if begun == self.round => {
                 self.limit = (self.limit / 2).max(MIN_LIMIT);
-                self.slow_growth_from = self.limit;
-                self.answers = 0;
+                self.slow_start_threshold = self.limit;
+                self.fast_responses = 0;
                 self.round.0 += 1;
             }
             Load::Answered(_) | Load::Overloaded => {}
@@ -86,10 +86,10 @@ impl ConcurrencyLimit {
     }
 
     fn grow(&mut self) {
-        self.answers += 1;
-        if self.limit < self.slow_growth_from || self.answers >= self.limit {
+        self.fast_responses += 1;
+        if self.limit < self.slow_start_threshold || self.fast_responses >= self.limit {
             self.limit = (self.limit + 1).min(MAX_LIMIT);
-            self.answers = 0;
+            self.fast_responses = 0;
         }
     }
 }

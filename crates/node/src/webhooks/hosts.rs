@@ -37,25 +37,25 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Hosts {
     by_origin: Mutex<BTreeMap<String, Weak<Host>>>,
-    open: Arc<Open>,
+    open: Arc<OpenRequests>,
     tls: Arc<Tls>,
 }
 
 /// The number of requests in progress to all hosts together, and its limit.
 #[derive(Debug)]
-struct Open {
+struct OpenRequests {
     requests: Mutex<usize>,
-    most: usize,
+    limit: usize,
 }
 
 impl Hosts {
     pub(super) fn new(open_files: usize, tls: Arc<Tls>) -> Hosts {
-        let most = (open_files / OPEN_FILES_DIVISOR).clamp(MIN_REQUESTS, MAX_REQUESTS);
+        let limit = (open_files / OPEN_FILES_DIVISOR).clamp(MIN_REQUESTS, MAX_REQUESTS);
         Hosts {
             by_origin: Mutex::default(),
-            open: Arc::new(Open {
+            open: Arc::new(OpenRequests {
                 requests: Mutex::new(0),
-                most,
+                limit,
             }),
             tls,
         }
@@ -72,7 +72,7 @@ impl Hosts {
             let host = Arc::new(Host {
                 limit: Mutex::default(),
                 ended: Notify::new(),
-                line: tokio::sync::Mutex::default(),
+                permit_queue: tokio::sync::Mutex::default(),
                 idle: Mutex::default(),
                 open: self.open.clone(),
                 tls: self.tls.clone(),
@@ -100,9 +100,9 @@ pub(super) struct Host {
     /// Notified when a request has ended.
     ended: Notify,
     /// A fair lock, which makes the subscriptions of this host wait for permits in order.
-    line: tokio::sync::Mutex<()>,
+    permit_queue: tokio::sync::Mutex<()>,
     idle: Mutex<Vec<IdleConnection>>,
-    open: Arc<Open>,
+    open: Arc<OpenRequests>,
     tls: Arc<Tls>,
 }
 
@@ -136,7 +136,7 @@ impl Drop for Permit {
 impl Host {
     /// Waits until a request is allowed, and takes up to `wanted` permits.
     pub(super) async fn permits(self: &Arc<Host>, wanted: usize) -> Vec<Permit> {
-        let _is_next = self.line.lock().await;
+        let _is_next = self.permit_queue.lock().await;
         loop {
             let permits = self.free_permits(wanted);
             if !permits.is_empty() {
@@ -150,7 +150,7 @@ impl Host {
     fn free_permits(self: &Arc<Host>, wanted: usize) -> Vec<Permit> {
         let mut limit = self.limit.lock();
         let mut open = self.open.requests.lock();
-        let left = self.open.most.saturating_sub(*open);
+        let left = self.open.limit.saturating_sub(*open);
         // An idle host gets one permit even if slow hosts have used up the common limit.
         let left = left.max(usize::from(limit.is_idle()));
         let count = wanted.min(limit.free()).min(left);

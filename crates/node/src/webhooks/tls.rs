@@ -22,11 +22,11 @@ impl Tls {
     pub(super) async fn connector(
         &self,
         world: &AnyWorld,
-        more: &Authorities,
+        extra: &Authorities,
     ) -> Result<&TlsConnector, String> {
         let find = async || {
-            let (its, more) = (world.clone(), more.clone());
-            let trusted = world.compute(move || trusted(&its, more)).await;
+            let (own_world, extra) = (world.clone(), extra.clone());
+            let trusted = world.compute(move || trusted(&own_world, extra)).await;
             let trusted = trusted.ok_or("the certificates of this machine cannot be read")?;
             let config = builder(world, trusted).map_err(|why| why.to_string())?;
             Ok(TlsConnector::from(Arc::new(config.with_no_client_auth())))
@@ -35,8 +35,8 @@ impl Tls {
     }
 }
 
-fn trusted(world: &AnyWorld, more: Authorities) -> RootCertStore {
-    let mut store = more.0;
+fn trusted(world: &AnyWorld, extra: Authorities) -> RootCertStore {
+    let mut store = extra.0;
     let certificates = world.trusted_certificates().into_iter();
     // Some of the machine's certificates are too old to be parsed.
     store.add_parsable_certificates(certificates.map(CertificateDer::from));
@@ -91,11 +91,11 @@ mod tests {
 
     #[tokio::test]
     async fn webhook_server_needs_a_certificate_for_its_name_from_a_trusted_ca() {
-        let (its, another) = (certified(), certified());
-        let acceptor = acceptor(&its);
+        let (own_world, another) = (certified(), certified());
+        let acceptor = acceptor(&own_world);
         for (authority, name, is_believed) in [
-            (&its, "localhost", true),
-            (&its, "elsewhere.example", false),
+            (&own_world, "localhost", true),
+            (&own_world, "elsewhere.example", false),
             (&another, "localhost", false),
         ] {
             let authorities = Authorities::parse(authority.cert.pem().as_bytes()).unwrap();

@@ -85,9 +85,9 @@ enum RefusalKind {
     /// The server is overloaded or does not respond. The message is retried, and the concurrency limit is reduced.
     Overloaded,
     /// A temporary failure. The message is retried.
-    ForNow,
+    Temporary,
     /// The server rejects the message permanently.
-    ForGood,
+    Permanent,
 }
 
 impl RefusalKind {
@@ -98,8 +98,8 @@ impl RefusalKind {
             | StatusCode::BAD_GATEWAY
             | StatusCode::SERVICE_UNAVAILABLE
             | StatusCode::GATEWAY_TIMEOUT => RefusalKind::Overloaded,
-            _ if status.is_server_error() => RefusalKind::ForNow,
-            _ => RefusalKind::ForGood,
+            _ if status.is_server_error() => RefusalKind::Temporary,
+            _ => RefusalKind::Permanent,
         }
     }
 }
@@ -186,7 +186,7 @@ impl Worker {
 
     /// Sends the endpoint a `SubscriptionConfirmation`. If it subscribes again, a new worker sends another one.
     async fn ask_to_confirm(&self, settings: &DeliverySettings) {
-        let (id, now) = self.stamp();
+        let (id, now) = self.new_id_and_time();
         let (topic, token) = (&self.topic, settings.server.token);
         let confirmation =
             |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
@@ -200,7 +200,7 @@ impl Worker {
         let Some(server) = &ended.http_endpoint else {
             return;
         };
-        let (id, now) = self.stamp();
+        let (id, now) = self.new_id_and_time();
         let confirmation =
             |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
         let own = server.delivery_policy.as_deref();
@@ -213,7 +213,7 @@ impl Worker {
     }
 
     /// Creates the id and the timestamp of a confirmation message, which is not stored in the log.
-    fn stamp(&self) -> (MessageId, Millis) {
+    fn new_id_and_time(&self) -> (MessageId, Millis) {
         let world = &self.node.world;
         let id = MessageId(world.random().next_u128());
         (id, Millis(world.clock().now_millis()))
@@ -253,7 +253,7 @@ impl Worker {
         confirmation.request(self.links.proof(&self.topic.region, signature.as_ref()))
     }
 
-    async fn ask(&self, command: Command) -> Result<Option<Outcome>, Unavailable> {
+    async fn execute(&self, command: Command) -> Result<Option<Outcome>, Unavailable> {
         let reply = self
             .node
             .router
@@ -288,7 +288,7 @@ impl Worker {
             wait_time: Some(Seconds(0)),
             attempt_id: None,
         };
-        match self.ask(receive).await? {
+        match self.execute(receive).await? {
             Some(Outcome::Notified(messages)) => Ok(messages.into_iter().zip(permits).collect()),
             Some(_) => Ok(Vec::new()),
             // The queue was deleted with its subscription.
@@ -335,7 +335,9 @@ impl Worker {
             let (sent_at, id) = (received.message.sent_at, received.message.id);
             if self.given_up.lock().contains(sent_at, id) {
                 drop(permit);
-                return self.retire(received.message, body, settings).await;
+                return self
+                    .give_up_and_delete(received.message, body, settings)
+                    .await;
             }
             let chaos = self
                 .node
@@ -381,18 +383,20 @@ impl Worker {
                 let is_overdue =
                     self.failures.lock().overdue_until() >= Some(received.message.sent_at);
                 let delay = policy.delay_after(tries).filter(|_| !is_overdue);
-                if let Some(delay) = delay.filter(|_| kind != RefusalKind::ForGood) {
+                if let Some(delay) = delay.filter(|_| kind != RefusalKind::Permanent) {
                     let seconds = u32::try_from(delay.as_secs()).unwrap_or(u32::MAX);
                     let changes = vec![(handle, Seconds(seconds))];
                     let command = Command::ChangeMessageVisibilities { queue, changes };
-                    return self.ask(command).await.map(drop);
+                    return self.execute(command).await.map(drop);
                 }
-                return self.retire(received.message, body, settings).await;
+                return self
+                    .give_up_and_delete(received.message, body, settings)
+                    .await;
             }
         }
         let handles = vec![handle];
         let delete = Command::DeleteMessages { queue, handles };
-        self.ask(delete).await.map(drop)
+        self.execute(delete).await.map(drop)
     }
 
     /// The request that delivers a message, unless the message is not for this endpoint.
@@ -455,7 +459,7 @@ impl Worker {
             let mistake = Mistake::NotCalled(self.topic.clone(), error.to_string());
             self.service.mistakes.note(mistake);
         }
-        let found = found.map_err(|error| refused(RefusalKind::ForNow)(error.to_string()))?;
+        let found = found.map_err(|error| refused(RefusalKind::Temporary)(error.to_string()))?;
         let WebhookContext { world, config, .. } = self.node.as_ref();
         let answered = self.host.post(world, &config.webhooks_ca, found, request);
         let answered = timeout(RESPONSE_TIMEOUT, answered).await;

@@ -38,7 +38,7 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
         // The workers are aborted when this set is dropped.
         let mut tasks = JoinSet::new();
         let mut workers = Workers::new();
-        while led(&node).next().is_some() {
+        while led_groups(&node).next().is_some() {
             update_workers(&node, &hosts, &mut workers, &mut tasks);
             hosts.clean_up();
             if let Ok(false) = timeout(PAUSE, any_change(&mut leadership, &mut news)).await {
@@ -55,7 +55,7 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
 }
 
 /// The groups that this node leads.
-fn led(node: &WebhookContext) -> impl Iterator<Item = Arc<LeaderService>> {
+fn led_groups(node: &WebhookContext) -> impl Iterator<Item = Arc<LeaderService>> {
     let replicas = node.groups.replicas();
     replicas.filter(|it| it.group.leadership().borrow().leader == Some(node.config.id))
 }
@@ -89,7 +89,7 @@ fn update_workers(
     let mut subscribers: Vec<(Arc<LeaderService>, Subscriber)> = Vec::new();
     // A new leader may not have applied a confirmation yet, and would ask for it again.
     let is_current = |it: &Arc<LeaderService>| it.group.status().applied_term == it.group.term();
-    for service in led(node).filter(is_current) {
+    for service in led_groups(node).filter(is_current) {
         let of_group = |it| (service.clone(), it);
         service
             .group
@@ -124,7 +124,8 @@ fn update_workers(
     for ((topic, id), (_, task)) in before {
         task.abort();
         let ended = |state: &State| state.topics().ended(&topic, id);
-        let ended = led(node).find_map(|service| Some((service.group.read(ended)?, service)));
+        let ended =
+            led_groups(node).find_map(|service| Some((service.group.read(ended)?, service)));
         if let Some((ended, service)) = ended
             && let Some(server) = &ended.http_endpoint
         {

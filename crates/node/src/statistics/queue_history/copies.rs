@@ -11,7 +11,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Millis;
 
 use super::step::{Holds, Point, Step};
-use super::{Copies, History, Known, MAX_POINTS, MAX_RECORDS, QueueHistory, STEP_MILLIS};
+use super::{Copies, History, KnownQueue, MAX_POINTS, MAX_RECORDS, QueueHistory, STEP_MILLIS};
 
 /// No further step is added to an offer once it has this many points.
 const OFFER_POINTS: usize = 5_000;
@@ -146,9 +146,9 @@ impl Copies {
         for (number, key) in part.queues {
             copy.queues.insert(
                 key,
-                Known {
+                KnownQueue {
                     number,
-                    ..Known::default()
+                    ..KnownQueue::default()
                 },
             );
         }

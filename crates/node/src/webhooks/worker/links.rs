@@ -22,7 +22,7 @@ impl Worker {
             && matches!(self.node.config.tls, ClientTls::Off);
         if self.node.config.public_url.is_some()
             || is_behind_proxy
-            || !leads_astray(&self.links.endpoint, &endpoint.url)
+            || !may_reach_wrong_machine(&self.links.endpoint, &endpoint.url)
         {
             return &self.links;
         }
@@ -43,7 +43,7 @@ impl Worker {
 }
 
 /// Whether links to `called_at` may lead the endpoint to the wrong machine: that address is local, and the endpoint is not.
-fn leads_astray(called_at: &str, endpoint: &str) -> bool {
+fn may_reach_wrong_machine(called_at: &str, endpoint: &str) -> bool {
     let host = |url: &str| {
         let uri = url.parse::<Uri>().ok();
         uri.and_then(|it| Some(it.host()?.trim_matches(['[', ']']).to_ascii_lowercase()))
@@ -82,7 +82,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                leads_astray(called_at, endpoint),
+                may_reach_wrong_machine(called_at, endpoint),
                 is_replaced,
                 "{called_at} {endpoint}"
             );

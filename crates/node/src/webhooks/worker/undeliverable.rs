@@ -19,7 +19,7 @@ const STEP_MESSAGES: usize = 100;
 const STEP_BYTES: u32 = 1 << 20;
 impl Worker {
     /// Gives up a received message, and deletes it. If either fails, the message returns after its visibility timeout.
-    pub(super) async fn retire(
+    pub(super) async fn give_up_and_delete(
         &self,
         message: ReceivedMessage,
         body: Bytes,
@@ -29,7 +29,8 @@ impl Worker {
         if self.give_up(message.content, body, settings).await? {
             let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
             let handles = vec![message.receipt_handle];
-            self.ask(Command::DeleteMessages { queue, handles }).await?;
+            self.execute(Command::DeleteMessages { queue, handles })
+                .await?;
             self.given_up.lock().remove(message.sent_at, message.id);
         }
         Ok(())
@@ -75,7 +76,7 @@ impl Worker {
         let why = "messages that are older than an hour are not sent any more";
         self.log_failure(&settings.server, "has failed for an hour", why);
         let delete = Command::DeleteMessagesById { queue, messages };
-        self.ask(delete).await.ok()??;
+        self.execute(delete).await.ok()??;
         Some(results.iter().all(Option::is_some))
     }
 
