@@ -14,16 +14,16 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
 /// A group has stalled if an announced send takes this long.
-const STALL: Duration = Duration::from_secs(1);
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 /// How long a group makes no announcements after a stall.
 const PAUSE_AFTER_STALL: Duration = Duration::from_mins(1);
 
 /// The announcements of one group. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Announcements(Arc<Mutex<Open>>);
+pub(crate) struct Announcements(Arc<Mutex<OpenAnnouncements>>);
 
 #[derive(Debug, Default)]
-struct Open {
+struct OpenAnnouncements {
     by_queue: BTreeMap<QueueKey, Stage>,
     paused_until: Option<Instant>,
 }
@@ -82,7 +82,7 @@ impl Drop for Announcement {
     fn drop(&mut self) {
         let (now, mut open) = (Instant::now(), self.all.0.lock());
         open.by_queue.remove(&self.queue);
-        if now - self.made >= STALL {
+        if now - self.made >= STALL_THRESHOLD {
             open.paused_until = Some(now + PAUSE_AFTER_STALL);
         }
     }
@@ -114,7 +114,7 @@ mod tests {
     async fn group_announces_nothing_for_a_while_after_a_send_has_stalled() {
         let (all, queue) = (Announcements::default(), &queue());
         let stalled = all.make(queue);
-        advance(STALL).await;
+        advance(STALL_THRESHOLD).await;
         drop(stalled);
         assert!(all.make(queue).is_none());
         advance(PAUSE_AFTER_STALL).await;

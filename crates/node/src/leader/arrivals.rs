@@ -71,9 +71,13 @@ impl Arrivals {
         }
     }
 
-    /// Waits until the items before `ends` have left their channels, skipping channels for which waiting is `in_vain`.
+    /// Waits until the items before `ends` have left their channels, skipping channels for which waiting is `is_futile`.
     /// Returns the ends of the channels into which items were passed on.
-    async fn until_left(&self, ends: &Ends, in_vain: impl Fn(GroupId, &Progress) -> bool) -> Ends {
+    async fn until_left(
+        &self,
+        ends: &Ends,
+        is_futile: impl Fn(GroupId, &Progress) -> bool,
+    ) -> Ends {
         let channels = ends
             .iter()
             .filter_map(|(to, end)| Some((*to, self.channels.get(to)?, *end)));
@@ -84,7 +88,7 @@ impl Arrivals {
             .for_each(|(_, it, _)| it.appended.notify_one());
         let mut passed_on = Ends::new();
         for (to, channel, end) in channels {
-            let is_over = |now: &Progress| now.end >= end || in_vain(to, now);
+            let is_over = |now: &Progress| now.end >= end || is_futile(to, now);
             // The sender lives as long as `self`.
             if let Ok(now) = channel.progress.subscribe().wait_for(is_over).await {
                 for (to, end) in &now.passed_on {

@@ -31,7 +31,7 @@ const MAX_OFFERS: usize = 128;
 const REPEATED_AFTER_MILLIS: u64 = 10;
 
 /// Why a receiver waits no longer.
-enum End {
+enum WaitEnd {
     /// There may be a message.
     Message(Wakeup),
     /// The receiver's node must ask again: it may be unreachable and would not get the message, or the queue was
@@ -91,7 +91,10 @@ impl LeaderService {
                 });
             }
         }
-        let reply = self.group.propose_unread(self.fitted(request)).await;
+        let reply = self
+            .group
+            .propose_unread(self.with_byte_limit(request))
+            .await;
         let reply = self.after_receive(&queue, reply).await?;
         // A long poll that finds nothing was overtaken by another receiver, and waits on.
         Ok(if is_long && is_empty(&reply) {
@@ -137,18 +140,18 @@ impl LeaderService {
         let mut pace = Pace::since(Instant::now());
         loop {
             let end = if *is_last || self.has_reply(request.id) {
-                End::Message(waiter.leave())
+                WaitEnd::Message(waiter.leave())
             } else {
-                self.until_end(&mut waiter, &queue, deadline, Some(*node))
+                self.wait_in_list(&mut waiter, &queue, deadline, Some(*node))
                     .await?
             };
             let wakeup = match end {
-                End::Message(wakeup) => wakeup,
-                End::AskAgain => return Ok(LeaderReply::Ready),
-                End::Deadline => break,
+                WaitEnd::Message(wakeup) => wakeup,
+                WaitEnd::AskAgain => return Ok(LeaderReply::Ready),
+                WaitEnd::Deadline => break,
             };
             // Boxed, since most of the time is spent waiting.
-            let reply = Box::pin(self.hand_out(&offer.poll, &queue, wakeup)).await?;
+            let reply = Box::pin(self.complete_receive(&offer.poll, &queue, wakeup)).await?;
             if *is_last || !is_empty(&reply) {
                 return Ok(LeaderReply::Done(reply));
             }
@@ -189,7 +192,10 @@ impl LeaderService {
         } = receiver;
         let deadline = self.deadline(&queue, wait_time, waited_millis);
         let mut waiter = self.waiters.join(&queue, None);
-        if let End::Deadline = self.until_end(&mut waiter, &queue, deadline, None).await? {
+        if let WaitEnd::Deadline = self
+            .wait_in_list(&mut waiter, &queue, deadline, None)
+            .await?
+        {
             return self.after_deadline(&queue).await;
         }
         self.wake_another_soon(&queue);
@@ -217,7 +223,7 @@ impl LeaderService {
                     && offer.lease.as_ref().is_none_or(Lease::is_valid)
                     && by.as_deref().is_none_or(is_allowed)
                 {
-                    let (receive, reply) = Attached::new(self.fitted(request.clone()));
+                    let (receive, reply) = Attached::new(self.with_byte_limit(request.clone()));
                     // This fails if the receiver has just left.
                     if wake.send(Some(reply)).is_ok() {
                         receives.push(receive.with_lease(offer.lease.clone()));
@@ -263,13 +269,13 @@ impl LeaderService {
 
     /// Waits in the queue's list until there may be a message, or the wait ends otherwise. `node` is the receiver's
     /// node for a long poll, and `None` for a `Wait` request.
-    async fn until_end(
+    async fn wait_in_list(
         &self,
         waiter: &mut Waiter,
         queue: &QueueKey,
         deadline: Instant,
         node: Option<u64>,
-    ) -> Result<End, ProposeError> {
+    ) -> Result<WaitEnd, ProposeError> {
         let mut leadership = self.group.leadership();
         let known = *leadership.borrow_and_update();
         if known.leader != Some(self.group.me()) {
@@ -284,20 +290,20 @@ impl LeaderService {
             {
                 return Ok(waiter
                     .leave()
-                    .map_or(End::AskAgain, |reply| End::Message(Some(reply))));
+                    .map_or(WaitEnd::AskAgain, |reply| WaitEnd::Message(Some(reply))));
             }
             // Checked after joining, so that messages from now on wake a receiver.
             match self.readiness(queue) {
-                Readiness::Now | Readiness::NoQueue => return Ok(End::Message(waiter.leave())),
+                Readiness::Now | Readiness::NoQueue => return Ok(WaitEnd::Message(waiter.leave())),
                 Readiness::At(at) => self.waiters.wake_at(at, queue),
                 Readiness::Empty => {}
             }
             tokio::select! {
                 wakeup = waiter.woken() => if wakeup.is_some() || (node.is_none() && self.waiters.announcements.tell(queue)) {
-                    return Ok(End::Message(wakeup));
+                    return Ok(WaitEnd::Message(wakeup));
                 },
                 () = sleep_until(deadline) => {
-                    return Ok(waiter.leave().map_or(End::Deadline, |reply| End::Message(Some(reply))));
+                    return Ok(waiter.leave().map_or(WaitEnd::Deadline, |reply| WaitEnd::Message(Some(reply))));
                 }
                 changed = leadership.wait_for(|now| *now != known) => {
                     return Err(ProposeError::NotLeader { leader: changed.ok().and_then(|now| now.leader) });
@@ -306,7 +312,7 @@ impl LeaderService {
             let may_be_gone = Lease::current().is_some_and(|it| !it.is_valid());
             if node.is_some_and(|node| may_be_gone || !self.group.can_reach(node)) {
                 self.waiters.wake(queue, 1);
-                return Ok(End::AskAgain);
+                return Ok(WaitEnd::AskAgain);
             }
             waiter.rejoin();
         }
@@ -314,7 +320,7 @@ impl LeaderService {
 
     /// Gets the reply to a long poll's receive: from the entry of a send that has proposed it, or else by proposing it
     /// now.
-    async fn hand_out(
+    async fn complete_receive(
         &self,
         poll: &LongPoll,
         queue: &QueueKey,
@@ -328,7 +334,7 @@ impl LeaderService {
             if let Some(cluster) = &self.cluster_group {
                 self.prepare_queue_group(cluster).await?;
             }
-            let request = self.fitted(poll.request.clone());
+            let request = self.with_byte_limit(poll.request.clone());
             match poll.by.as_ref().and_then(|by| self.refusal(by, command)) {
                 Some(refusal) if Box::pin(self.may_deny(request.id)).await? => Ok(Err(refusal)),
                 _ => self.group.propose_unread(request).await,
@@ -345,7 +351,7 @@ impl LeaderService {
     }
 
     /// Limits a receive to what the memory budget allows. Only the state machine knows which messages it will get.
-    fn fitted(&self, mut request: Box<Request>) -> Box<Request> {
+    fn with_byte_limit(&self, mut request: Box<Request>) -> Box<Request> {
         let is_supported = |state: &State| state.cluster().rules.limit_bytes_of_receives();
         let bytes = self.memory.receive_bytes();
         request.max_bytes = bytes.filter(|_| self.group.read(is_supported));

@@ -13,9 +13,12 @@ const TOLERATED_MESSAGES: u64 = 200;
 /// Disks with at least this much free space beyond their reserve count as equally empty.
 const AMPLE_BYTES: u64 = 8 << 30;
 
-/// A cache of the numbers of the crowded groups, and the time at which they were computed.
+/// A cache of the result of [`crowded`].
 #[derive(Debug, Default)]
-pub(super) struct Balance(pub(super) BTreeSet<u32>, pub(super) Option<Instant>);
+pub(super) struct Balance {
+    pub(super) crowded: BTreeSet<u32>,
+    pub(super) computed_at: Option<Instant>,
+}
 
 pub(super) struct Group {
     pub(super) id: u32,

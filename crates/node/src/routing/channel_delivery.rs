@@ -39,6 +39,8 @@ const UNREADABLE_LETTER_TIMEOUT: Duration = Duration::from_secs(10);
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
 /// The size limit of a delivery never shrinks below this.
 const MIN_DELIVERY_BYTES: usize = 32 << 10;
+/// A delivery is slow, and halves the size of the next, if it takes more than this many tenths of the request timeout.
+const SLOW_DELIVERY_TENTHS: u32 = 3;
 
 /// Why a delivery has failed, and its items stay in the channel.
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +98,7 @@ struct Channel<'n> {
 }
 
 /// The other group's latest answer without refusals, and when it must be committed here as an acknowledgement.
-struct Taken {
+struct DelayedAcknowledgement {
     answer: Acknowledgement,
     due: Instant,
 }
@@ -107,15 +109,17 @@ impl Channel<'_> {
     async fn run(&self) {
         let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
         let mut last_progress = Instant::now();
-        let mut taken: Option<Taken> = None;
+        let mut delayed: Option<DelayedAcknowledgement> = None;
         let (mut max_bytes, mut unreadable_since) = (usize::MAX, None);
         loop {
-            if let Some(taken) = taken.as_mut().filter(|_| group.are_channels_held()) {
-                taken.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
+            if let Some(delayed) = delayed.as_mut().filter(|_| group.are_channels_held()) {
+                delayed.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
             }
-            if let Some(Taken { answer, .. }) = taken.take_if(|it| it.due <= Instant::now()) {
+            if let Some(DelayedAcknowledgement { answer, .. }) =
+                delayed.take_if(|it| it.due <= Instant::now())
+            {
                 if is_injected(Bug::AcknowledgementRepeated) {
-                    taken = Some(Taken {
+                    delayed = Some(DelayedAcknowledgement {
                         answer: answer.clone(),
                         due: Instant::now() + Duration::from_millis(1),
                     });
@@ -123,12 +127,12 @@ impl Channel<'_> {
                 // If this fails, the items are delivered again.
                 let _ = self.acknowledge(answer).await;
             }
-            let end = taken.as_ref().map_or(0, |it| it.answer.end);
+            let end = delayed.as_ref().map_or(0, |it| it.answer.end);
             let (acknowledged, next) =
                 group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
             arrivals.note_left(to, acknowledged, || Some(group.read(State::channel_ends)));
             let Some(mut next) = next else {
-                match &taken {
+                match &delayed {
                     Some(it) => drop(timeout_at(it.due, arrivals.until_appended(to)).await),
                     None => arrivals.until_appended(to).await,
                 }
@@ -140,9 +144,10 @@ impl Channel<'_> {
             let result = tokio::select! {
                 biased;
                 result = self.deliver(next, &mut unreadable_since) => result,
-                never = self.tell_of_delay(last_progress) => match never {},
+                never = self.report_lag(last_progress) => match never {},
             };
-            max_bytes = if began.elapsed() > self.router.request_timeout * 3 / 10 {
+            max_bytes = if began.elapsed() > self.router.request_timeout * SLOW_DELIVERY_TENTHS / 10
+            {
                 (bytes / 2).max(MIN_DELIVERY_BYTES)
             } else {
                 max_bytes.max(2 * bytes)
@@ -150,8 +155,8 @@ impl Channel<'_> {
             match result {
                 Ok(answer) => {
                     (last_progress, unreadable_since) = (Instant::now(), None);
-                    let due = taken.map_or(last_progress + ACKNOWLEDGEMENT_DELAY, |it| it.due);
-                    taken = answer.map(|answer| Taken { answer, due });
+                    let due = delayed.map_or(last_progress + ACKNOWLEDGEMENT_DELAY, |it| it.due);
+                    delayed = answer.map(|answer| DelayedAcknowledgement { answer, due });
                 }
                 Err(why) => {
                     tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
@@ -159,7 +164,7 @@ impl Channel<'_> {
                         to,
                         matches!(why, Stalled::Refused(CommandError::StorageFull)),
                     );
-                    let _ = timeout(RETRY_PAUSE, self.tell_of_delay(last_progress)).await;
+                    let _ = timeout(RETRY_PAUSE, self.report_lag(last_progress)).await;
                 }
             }
         }
@@ -167,7 +172,7 @@ impl Channel<'_> {
 
     /// Runs beside a delivery. Tells all nodes that this group's channels lag, and then marks the channel as stalled,
     /// which releases the replies that wait for it.
-    async fn tell_of_delay(&self, last_progress: Instant) -> Infallible {
+    async fn report_lag(&self, last_progress: Instant) -> Infallible {
         self.router.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT / 2).await;
         self.router.groups.announce_lag(self.from);

@@ -18,7 +18,7 @@ use super::router::{Unavailable, has_stored};
 use super::unfinished_batches::REPEAT_PAUSE;
 
 /// The result for one message. `IsSpread` means that it has not found its partition yet.
-type Sent = Result<SentMessage, CommandError>;
+type SendResult = Result<SentMessage, CommandError>;
 
 impl Partitions<'_> {
     /// Splits a batch by owner, and sends the parts. The batch fails as a whole if a partition is unavailable, since
@@ -52,11 +52,11 @@ impl Partitions<'_> {
             .map(|it| self.router.check(it, command, self.by));
         let all: Vec<usize> = (0..messages.len()).collect();
         for known in try_join_all(checks).await? {
-            if let Err(error) = fill(&mut each, &all, known) {
+            if let Err(error) = merge_results(&mut each, &all, known) {
                 return Ok(Err(error));
             }
         }
-        let parts = split(open(&each).into_iter(), owner_of);
+        let parts = split(without_result(&each).into_iter(), owner_of);
         let mut needed: Vec<&Route> = parts.keys().map(|it| groups.route(*it)).collect();
         needed.extend(self.spread.is_handing_over.then(|| self.home()));
         if parts.len() > 1
@@ -70,7 +70,7 @@ impl Partitions<'_> {
         let replies = self.send_parts(&owners.collect::<Vec<_>>()).await?;
         let is_stored_in_part = replies.iter().any(has_stored);
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
-            match fill(&mut each, positions, reply) {
+            match merge_results(&mut each, positions, reply) {
                 Err(error) if is_stored_in_part => return Unavailable::if_throttled(Err(error)),
                 Err(error) => return Ok(Err(error)),
                 Ok(()) => {}
@@ -87,7 +87,7 @@ impl Partitions<'_> {
         parts: &[(&Route, Vec<NewMessage>)],
     ) -> Result<Vec<Reply>, Unavailable> {
         let unfinished = &self.router.groups.unfinished_batches;
-        if parts.len() > 1 && unfinished.are_in(self.queue) {
+        if parts.len() > 1 && unfinished.exist_for(self.queue) {
             return Ok(vec![Err(CommandError::Overloaded)]);
         }
         let (end, refused) = (
@@ -131,7 +131,7 @@ impl Partitions<'_> {
             Ok(Outcome::Sent(each)) => each,
             other => return Ok(other),
         };
-        let passed_on = open(&each);
+        let passed_on = without_result(&each);
         if passed_on.is_empty() {
             return Ok(Ok(Outcome::Sent(each)));
         }
@@ -141,24 +141,30 @@ impl Partitions<'_> {
         if each.iter().any(Result::is_ok) {
             reply = Unavailable::if_throttled(reply)?;
         }
-        Ok(fill(&mut each, &passed_on, reply).map(|()| Outcome::Sent(each)))
+        Ok(merge_results(&mut each, &passed_on, reply).map(|()| Outcome::Sent(each)))
     }
 }
 
-fn is_open(sent: &Sent) -> bool {
+fn lacks_result(sent: &SendResult) -> bool {
     matches!(sent, Err(CommandError::IsSpread(_)))
 }
 
 /// The positions of the messages without a result.
-fn open(each: &[Sent]) -> Vec<usize> {
-    (0..each.len()).filter(|at| is_open(&each[*at])).collect()
+fn without_result(each: &[SendResult]) -> Vec<usize> {
+    (0..each.len())
+        .filter(|at| lacks_result(&each[*at]))
+        .collect()
 }
 
 /// Copies the results of `reply` to these `positions` of `each`, except where a message already has a result.
-fn fill(each: &mut [Sent], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
+fn merge_results(
+    each: &mut [SendResult],
+    positions: &[usize],
+    reply: Reply,
+) -> Result<(), CommandError> {
     if let Outcome::Sent(results) = reply? {
         for (at, result) in positions.iter().zip(results) {
-            if is_open(&each[*at]) {
+            if lacks_result(&each[*at]) {
                 each[*at] = result;
             }
         }

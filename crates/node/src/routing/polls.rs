@@ -28,7 +28,7 @@ const WAIT_TIME: Seconds = Seconds(20);
 /// The least time from the start of one `Wait` request to the start of the next.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// A short poll ignores partitions that take longer than this to answer.
-const SLOWEST_PARTITION: Duration = Duration::from_secs(2);
+const SHORT_POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Resolves when a partition may have a message.
 async fn until_ready(router: Router, queue: QueueKey, group: GroupId) {
@@ -154,7 +154,7 @@ impl<'r> Partitions<'r> {
     }
 
     async fn short_poll(self, command: &Command, others: &[&Route]) -> Result<Reply, Unavailable> {
-        let deadline = Instant::now() + SLOWEST_PARTITION;
+        let deadline = Instant::now() + SHORT_POLL_TIMEOUT;
         let probes = others.iter().map(|route| async move {
             let probe = self.router.may_have_message(route, self.queue, Seconds(0));
             probe.await.then_some(*route)

@@ -67,7 +67,9 @@ impl Router {
             })
         };
         let mut known = self.groups.balance.lock();
-        if known.1.is_none_or(|at| at.elapsed() >= UPDATE_PAUSE)
+        if known
+            .computed_at
+            .is_none_or(|at| at.elapsed() >= UPDATE_PAUSE)
             && !is_injected(Bug::NearestPartitionFills)
         {
             let groups: Vec<Group> = self
@@ -76,12 +78,12 @@ impl Router {
                 .iter()
                 .filter_map(estimate)
                 .collect();
-            *known = Balance(
-                crowded(&groups, &self.reports.disks()),
-                Some(Instant::now()),
-            );
+            *known = Balance {
+                crowded: crowded(&groups, &self.reports.disks()),
+                computed_at: Some(Instant::now()),
+            };
         }
-        known.0.clone()
+        known.crowded.clone()
     }
 
     pub(super) fn distance_to(&self, route: &Route) -> Distance {

@@ -15,7 +15,7 @@ use super::router::Router;
 use crate::body_memory::{Reservation, SMALL_BYTES, large_size};
 
 /// How often a reservation is checked. It gives a receive that has taken the last messages time to get their bodies.
-const GRACE: Duration = Duration::from_millis(200);
+const RESERVATION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The longest time for which a reservation is kept. The local replica may be out of date, or its group without a
 /// leader.
 const LONGEST_RESERVATION: Duration = Duration::from_secs(1);
@@ -73,7 +73,7 @@ impl Router {
     ) -> Infallible {
         let end = Instant::now() + LONGEST_RESERVATION;
         while self.large_response(queue, max_messages).is_some() && Instant::now() < end {
-            sleep(GRACE).await;
+            sleep(RESERVATION_CHECK_INTERVAL).await;
         }
         drop(reserved);
         std::future::pending().await

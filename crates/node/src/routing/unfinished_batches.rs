@@ -22,7 +22,7 @@ impl UnfinishedBatches {
         all.insert(queue.clone(), now + 2 * REPEAT_PAUSE);
     }
 
-    pub(super) fn are_in(&self, queue: &QueueKey) -> bool {
+    pub(super) fn exist_for(&self, queue: &QueueKey) -> bool {
         self.0
             .lock()
             .get(queue)

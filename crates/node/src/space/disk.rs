@@ -223,9 +223,9 @@ impl DiskMonitor {
     fn record(&self, free_bytes: u64, reserve_bytes: u64) {
         // Hysteresis: a full disk needs a quarter more than the reserve, which is at least one segment. Otherwise,
         // sends would alternately be accepted and rejected.
-        let segment_bytes = reserve_bytes / RESERVED_SEGMENTS;
+        let hysteresis = reserve_bytes / RESERVED_SEGMENTS;
         let was_full = self.disk.borrow().is_full;
-        let needed = reserve_bytes + if was_full { segment_bytes } else { 0 };
+        let needed = reserve_bytes + if was_full { hysteresis } else { 0 };
         let is_full = free_bytes < needed;
         let disk = DiskSpace {
             free_bytes,
@@ -269,10 +269,10 @@ impl LastSnapshot {
             _ if !is_wanted => false,
             None => true,
             Some(at) => {
-                let is_gone =
+                let has_shrunk =
                     self.messages.saturating_sub(messages) > self.messages / SNAPSHOT_FRACTION;
                 let keeps_for = SNAPSHOT_PAUSE + Duration::from_millis(messages / 10);
-                is_gone || (is_behind && now - at >= keeps_for)
+                has_shrunk || (is_behind && now - at >= keeps_for)
             }
         };
         if is_outdated {

@@ -26,6 +26,10 @@ const RECEIVE_BYTES: Range<u32> = 2 << 20..11 << 20;
 /// The size of ten messages of 256 KiB. Spare memory raises the limit of a receive no further, since XML can make a
 /// response six times as large.
 const FULL_RECEIVE_BYTES: u64 = 10 * (260 << 10);
+/// A receive may always take a node's capacity divided by this number.
+const RECEIVE_CAPACITY_DIVISOR: u64 = 32;
+/// A receive may take a node's spare memory divided by this number, which leaves room for the copies of its response.
+const RECEIVE_SPARE_DIVISOR: u64 = 8;
 
 /// A node's report of its memory use to the other nodes. It is part of the format on the link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -201,8 +205,8 @@ impl MemoryMonitor {
             .values()
             .map(|it| {
                 let used = it.group_bytes.values().sum::<u64>() + it.unwritten_bytes;
-                let spare = it.capacity_bytes.saturating_sub(used) / 8;
-                (it.capacity_bytes / 32).max(spare.min(FULL_RECEIVE_BYTES))
+                let spare = it.capacity_bytes.saturating_sub(used) / RECEIVE_SPARE_DIVISOR;
+                (it.capacity_bytes / RECEIVE_CAPACITY_DIVISOR).max(spare.min(FULL_RECEIVE_BYTES))
             })
             .min()?;
         let share = smallest.clamp(RECEIVE_BYTES.start.into(), RECEIVE_BYTES.end.into());

@@ -25,6 +25,8 @@ const SMALL_QUEUES_END_PERCENT: u64 = 110;
 /// A queue is small if it has less than this percentage of the largest one's size. Above the capacity, all small queues
 /// together must also hold less than this percentage of the capacity.
 const SMALL_PERCENT: u64 = 5;
+/// A follower keeps up if its reported level is within this many points of the current one, plus a quarter of that.
+const KEEPS_UP_POINTS: u64 = 10;
 
 /// The memory use of a node, in percent of its capacity. `now` is its level once it has applied as much as this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,7 +76,8 @@ impl Levels {
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
         let (Level { now, peak, held }, own) = (self.of(node), self.of(leader).peak);
         // A follower keeps up if the level that it reports is near the peak, or near the level of the current state.
-        let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= 10 + now / 4;
+        let keeps_up =
+            !is_much_fuller(peak, held) || now.abs_diff(held) <= KEEPS_UP_POINTS + now / 4;
         is_much_fuller(peak, own)
             && if is_needed {
                 peak >= PEAK_PERCENT && own < PEAK_PERCENT && !keeps_up

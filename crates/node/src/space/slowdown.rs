@@ -17,7 +17,7 @@ use zonemq_queue::time::Millis;
 use crate::memory_budget::MemoryBudget;
 
 /// How long a send waits.
-const WAIT: Duration = Duration::from_secs(1);
+const SEND_DELAY: Duration = Duration::from_secs(1);
 /// How long after a receive a queue counts as being consumed.
 const CONSUMED_MILLIS: u64 = 60_000;
 /// The memory of a waiting request beside its messages, in bytes.
@@ -56,7 +56,7 @@ impl Slowdown {
         let bytes = usize::try_from(budget.bodies_bytes() / 2).unwrap_or(0);
         Slowdown {
             // A send that times out may be stored anyway.
-            wait: WAIT.min(request_timeout / 4),
+            wait: SEND_DELAY.min(request_timeout / 4),
             room: Semaphore::new(bytes),
             slowed: AtomicU64::new(0),
         }
@@ -127,7 +127,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn sends_wait_for_a_second_and_those_beyond_the_bound_are_refused_at_once() {
         let slowdown = Slowdown::new(MemoryBudget(256 << 20), Duration::from_secs(10));
-        let (large, waits, refused) = (send(1 << 20), (true, WAIT), (false, Duration::ZERO));
+        let (large, waits, refused) = (send(1 << 20), (true, SEND_DELAY), (false, Duration::ZERO));
         for _ in 0..2 {
             let began = Instant::now();
             let sends = (0..4).map(async |_| (slowdown.wait(&large).await, began.elapsed()));
