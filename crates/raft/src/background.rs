@@ -1,4 +1,4 @@
-//! The threads and rate limits for background work. All groups of a node share them, so many groups take no more from
+//! The threads and rate limits for background work. All groups of a node share them, so several groups take no more from
 //! the clients than one.
 
 pub(crate) mod background_drop;
@@ -79,7 +79,7 @@ impl Worker {
     }
 }
 
-/// A rate limit for tasks that pause after each portion of their work. Their pauses never overlap, so many tasks
+/// A rate limit for tasks that pause after each portion of their work. Their pauses never overlap, so several tasks
 /// together work no faster than one. Clones share the limit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pace(Arc<Mutex<()>>);

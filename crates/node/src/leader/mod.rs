@@ -1,4 +1,6 @@
-//! The work of the leader: executes commands, lets receivers wait, and runs background tasks for queues.
+//! The work of a group's leader: executes commands, lets receivers wait, and runs background tasks for queues.
+//!
+//! `service` is the entry point for the requests of `protocol`. `receives` and `long_polling` are the path of a receive.
 
 mod alarms;
 mod announcements;

@@ -107,7 +107,7 @@ mod tests {
 
     use super::*;
 
-    /// The names of the queues to spread after a period in which so many sends have waited for each.
+    /// The names of the queues to spread after a period in which this many sends have waited for each.
     fn judge(streaks: &mut Streaks, waiting: &[(&str, u32)], together: bool) -> Vec<String> {
         let waited = waiting
             .iter()

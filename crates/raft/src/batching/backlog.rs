@@ -318,7 +318,7 @@ mod tests {
             .count()
     }
 
-    /// Commits so many sends of the crowd in each of three seconds.
+    /// Commits this many sends of the crowd in each of three seconds.
     async fn measure(backlog: &mut Backlog, sends: usize) {
         for _ in 0..3 {
             backlog.entry_ended(Some(sends * BYTES), Duration::ZERO);
