@@ -136,7 +136,8 @@ pub enum Command {
         /// Default: the visibility timeout of the queue.
         visibility_timeout: Option<Seconds>,
         /// Default: the wait time of the queue. The node waits before it proposes the command. Here the value only
-        /// distinguishes long polls from short polls, which are rejected while too many messages are in flight.
+        /// distinguishes long polls from short polls, which a standard queue rejects while too many messages are in
+        /// flight.
         wait_time: Option<Seconds>,
         /// ReceiveRequestAttemptId, for FIFO queues: a retry with the same id receives the same messages.
         attempt_id: Option<String>,
@@ -322,7 +323,8 @@ impl Command {
         }
     }
 
-    /// The number of messages that the command sends, requests or names.
+    /// The number of messages that a send, receive, delete by handles or change of visibility asks for. It is 0 for all
+    /// other commands, including Publish.
     pub fn messages(&self) -> usize {
         match self {
             Command::SendMessages { messages, .. } => messages.len(),

@@ -241,7 +241,7 @@ impl Messages {
         has_some && !self.is_at_in_flight_limit()
     }
 
-    /// Whether [`Messages::advance`] would change anything.
+    /// Whether [`Messages::advance`] has delays or timeouts to end or convert, or expired messages to drop.
     pub(crate) fn is_behind(
         &self,
         now: Millis,

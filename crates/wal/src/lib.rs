@@ -1,9 +1,10 @@
 //! The write-ahead log that all Raft groups of a node share.
 //!
-//! [`Wal::append`] only queues records. A writer thread puts everything that is waiting into one batch, makes it durable
-//! with one fdatasync (group commit), and then calls the completions in order. [`Wal::open`] replays the log. It
-//! distinguishes a write that was torn by a crash, which was never acknowledged and is cut off, from damage to durable
-//! data, which it reports to the Raft group. An end mark outside of the segments shows how far the log reached.
+//! [`Wal::append`] only queues records. A writer thread puts the waiting records, up to about 2 MiB, into one batch,
+//! makes it durable with one fdatasync (group commit), and then calls the completions in order. [`Wal::open`] replays
+//! the log. It distinguishes a write that was torn by a crash, which was never acknowledged and is cut off, from damage
+//! to durable data, which it reports to the Raft group. An end mark outside of the segments shows how far the log
+//! reached.
 //!
 //! The README of this crate describes the files and the rules. To see them at work, read `record`, `segment` and
 //! `recovery`, in this order.

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! All numbers are little-endian. Both checksums start from the segment's [`Seed`], so a stray record from another
-//! segment is never accepted.
+//! segment fails them.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -31,7 +31,7 @@ impl GroupId {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Record {
-    /// An entry of a group's log, which follows the group's last entry.
+    /// An entry of a group's log, which replaces any entries of that group from its index on.
     Entry {
         group: GroupId,
         /// The Raft term of the entry.
@@ -60,7 +60,8 @@ pub enum Record {
     /// A note of a group: a small piece of the caller's data that must not be lost. The latest one counts.
     Note { group: GroupId, payload: Bytes },
     /// Parts of an entry that are still live, copied from a segment that is to be removed, or received from a peer.
-    /// They replace everything that the log had of this entry.
+    /// They replace any parts that were retained of this entry before. Other parts can be read only as long as the log
+    /// still has the entry itself.
     Retained {
         group: GroupId,
         /// The index of the entry.

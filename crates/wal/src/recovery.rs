@@ -1,12 +1,13 @@
 //! Recovery: opens a log, replays the entries that are not purged, and prepares the last segment for new records.
 //!
-//! Segments are replayed in order. An unreadable batch at the very end, after the end mark, may be a torn write, and is
-//! overwritten with zeros (`write_batch.rs` tells the two apart). Any other unreadable batch is damage, and stays in
+//! Segments are replayed in order. An unreadable batch at the very end, after the end mark, may be a torn write, which
+//! `write_batch.rs` decides. A torn write is overwritten with zeros. Any other unreadable batch is damage, and stays in
 //! place: `recovery/losses.rs` decides what it has cost. No durable record is removed from a segment that is still
 //! needed, so a crash during recovery loses nothing.
 //!
-//! If all entries of a segment are purged, only its message bodies matter, and they are read when they are needed.
-//! Recovery then reads only the segment's summary, which has their locations. So a large backlog hardly delays the start.
+//! If all entries of a segment are purged, only its message bodies matter, and they are read when they are needed. Up
+//! to the first segment with entries that are not purged, recovery therefore reads only the start of each segment and
+//! its summary, which has the locations of the entries. So a large backlog hardly delays the start.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 

@@ -1,6 +1,6 @@
 //! Statistics of the log, for metrics.
 //!
-//! The [glossary](crate#glossary) explains *batch* and *note*.
+//! The [glossary](crate#glossary) explains *batch*.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -83,7 +83,7 @@ impl Stats {
         self.written_bytes.load(Ordering::Relaxed)
     }
 
-    /// The number of entries of all groups.
+    /// The number of entries that were written, for all groups together.
     pub fn written_entries(&self) -> u64 {
         self.written_entries.load(Ordering::Relaxed)
     }

@@ -4,13 +4,14 @@
 //! | head: bytes of the write; last entry of each group; checksum of each sector | records | trailer |
 //! ```
 //!
-//! A batch counts as a whole or not at all. At the end of the log, recovery must distinguish a *torn write*, which was
-//! never acknowledged and can be dropped, from *damage* to a batch that was durable, which must be reported.
+//! At the end of the log, recovery must distinguish a *torn write*, which was never acknowledged and is dropped as a
+//! whole, from *damage* to a batch that was durable, which is reported, and whose readable records still count.
 //!
-//! The file was full of zeros before the write. So if a crash has kept a sector from the disk, that sector is still zero,
-//! although the head has the checksum of other data for it. If the write ended early, the trailer is missing. In a
-//! damaged batch no sector is missing, but one has wrong data. Also, a batch is written only when the previous one is
-//! durable, so a batch that has a successor, or that the end mark covers, is never torn.
+//! The file was full of zeros before the write. So if a crash has kept a sector from the disk, that sector is still
+//! zero, although the head has the checksum of other data for it. If the write ended early, the trailer is missing.
+//! Other wrong data, such as a flipped bit, is damage. A batch is written only when the previous one is durable, so a
+//! batch that has a successor, or that the end mark covers, is never torn. In any other batch, a sector that damage has
+//! turned into zeros looks like a torn write.
 //!
 //! The [glossary](crate#glossary) explains *batch*, *end mark* and *seed*.
 

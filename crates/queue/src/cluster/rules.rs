@@ -290,7 +290,8 @@ impl Cluster {
         }
     }
 
-    /// Switches to the next rules. Any other version is ignored, since two successive leaders can both propose this.
+    /// Switches to `to` if that is the [next step](RulesVersion::step_towards). Any other version is ignored, since two
+    /// successive leaders can both propose this.
     pub(crate) fn raise(&mut self, to: RulesVersion) {
         if to == self.rules.step_towards(to) {
             self.rules = to;

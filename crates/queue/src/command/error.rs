@@ -9,7 +9,8 @@ use crate::cluster::members::MemberError;
 use crate::spread::Spread;
 use crate::topics::command::TopicError;
 
-/// Why a command failed. A failed command changes nothing.
+/// Why a command failed. Except with `CopiesPending`, the change that it asked for was not made. Maintenance that was
+/// due, such as dropping expired messages, may still have happened.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum CommandError {
     /// There is no queue of this name.

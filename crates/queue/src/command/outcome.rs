@@ -28,16 +28,15 @@ pub type Reply<C = Content> = Result<Outcome<C>, CommandError>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Outcome<C = Content> {
-    /// CreateQueue, GetQueueUrl: the queue exists.
+    /// CreateQueue, GetQueueUrl, CreateTopic: the queue or topic exists.
     Exists,
-    /// DeleteQueue, SetQueueAttributes, PurgeQueue, TagQueue, UntagQueue, AddPermission,
-    /// RemovePermission.
+    /// Commands that return no data, such as DeleteQueue, SetQueueAttributes and PurgeQueue.
     Done,
     /// ListQueues.
     Queues { names: Vec<String>, more: bool },
     /// GetQueueAttributes.
     Described(Box<QueueDescription>),
-    /// SendMessages, in the order of the request.
+    /// SendMessages and Publish, in the order of the request.
     Sent(Vec<Result<SentMessage, CommandError>>),
     /// ReceiveMessages. Empty if no message is visible.
     Received(Vec<ReceivedMessage<C>>),
@@ -45,7 +44,7 @@ pub enum Outcome<C = Content> {
     Each(Vec<Result<(), CommandError>>),
     /// AdvanceClock: the new time.
     ClockAdvanced(Millis),
-    /// ListQueueTags.
+    /// ListQueueTags, and ListTags of a topic.
     Tags(Tags),
     /// ListDeadLetterSourceQueues.
     DeadLetterSourceQueues { queues: Vec<QueueKey>, more: bool },
@@ -55,7 +54,7 @@ pub enum Outcome<C = Content> {
     MoveTasks(Vec<MoveTask>),
     /// CancelMessageMoveTask.
     MoveTaskCancelled { moved: u64 },
-    /// MoveMessages.
+    /// MoveMessages and ReturnDeadLetters.
     MessagesMoved { count: u64 },
     /// [`Command::Topic`](crate::command::Command::Topic), if it returns data.
     Topic(Box<TopicOutcome>),

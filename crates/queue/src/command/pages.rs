@@ -1,7 +1,7 @@
 //! Pagination across Raft groups, each of which knows only some of the queues, topics and subscriptions.
 //!
-//! Every group returns its own first page after the same page token, which is a name. The pages are merged, sorted and
-//! cut to the limit, which gives the first page of the whole list.
+//! Every group returns its own first page after the same page token, which names the last element of the previous page.
+//! The pages are merged, sorted and cut to the limit, which gives the first page of the whole list.
 //!
 //! The [glossary](crate#glossary) explains *partition*, *queue group* and *spread queue*.
 

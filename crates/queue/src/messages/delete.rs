@@ -38,7 +38,7 @@ impl Lookup {
     }
 }
 
-/// How long a receipt handle is valid.
+/// How long the receipt handles of a message in a standard queue can delete it, counted from its last receive.
 const HANDLE_TTL: Seconds = LONGEST_VISIBILITY;
 
 impl Messages {

@@ -3,14 +3,15 @@
 //! This is nearly the order of arrival: a message that becomes visible again returns to its old position, but after three
 //! deliveries it goes to the back.
 //!
-//! *Fair queues*, as in SQS, keep one tenant (a message group) from delaying the others. A group becomes *noisy* when it
-//! has visible messages, at least 30 messages in flight, and more than a tenth of all messages in flight. For example, 30
-//! of 200 is noisy, and 30 of 300 is not. Messages of noisy groups are received only if no others are visible, beginning
-//! with the group that has the fewest in flight. A group is *quiet* again when it has no visible messages, or five
-//! minutes after the last send to it. A message without a group is never noisy.
+//! *Fair queues*, as in SQS, keep one tenant (a message group) from delaying the others. A group becomes *noisy* when a
+//! receive leaves it with visible messages, at least 30 messages in flight, and more than a tenth of all messages in
+//! flight. For example, 30 of 200 is noisy, and 30 of 300 is not. Messages of noisy groups are received only if no
+//! others are visible, beginning with the group that has the fewest in flight. A group is *quiet* again when it has no
+//! visible messages, or five minutes after the last send to it. A message without a group is never noisy.
 //!
 //! Each group with visible messages is listed in exactly one of the indexes `quiet` and `noisy`, under the position of
-//! its first message. All changes of a group go through `FairOrder::edit`, which maintains that.
+//! its first message. Except while a snapshot is restored, all changes of a group go through `FairOrder::edit`, which
+//! maintains that.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

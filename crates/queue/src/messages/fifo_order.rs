@@ -7,7 +7,7 @@
 //! Groups are ordered by their first message: by its key or, if it became visible again after a delivery, behind all
 //! messages that were there at that time. So a message that cannot be processed only delays its own group.
 //!
-//! The [glossary](crate#glossary) explains *queue group*.
+//! The [glossary](crate#glossary) explains *message group*, which is what *group* means in this file.
 
 use std::ops::Bound;
 use std::sync::Arc;

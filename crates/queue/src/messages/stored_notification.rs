@@ -14,8 +14,8 @@ use crate::topics::subscription::{Heading, Notification};
 /// The SNS envelope data of a message in a queue: a [`Notification`] in a compact form.
 ///
 /// A published message has a *copy* in the queue of each subscriber, and each copy repeats the id and time of the
-/// publish. A shared allocation for them would save little, and would cost a subscriber that falls behind the others much
-/// more.
+/// publish. Sharing these in one allocation would save little. It would also take much more memory when one subscriber
+/// falls behind, because each of its copies would then keep a whole allocation alive.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StoredNotification {
     pub(super) origin: Arc<Origin>,

@@ -335,7 +335,8 @@ pub struct QueueDescription {
     pub created_at: Millis,
     /// When the attributes were last changed.
     pub last_modified_at: Millis,
-    /// The number of visible messages. It is exact, unless more messages have expired than one batch can drop.
+    /// The number of visible messages. It is exact, unless more delays, timeouts and retention periods have ended than
+    /// one batch can process.
     pub visible: u64,
     /// Messages that were received, and neither deleted nor visible again.
     pub in_flight: u64,

@@ -1,9 +1,10 @@
 //! Replicates the settings of a spread queue from its home to all other groups.
 //!
-//! Only the home changes the settings. After each change it sends a *copy* of all of them through the channels. Channels
-//! keep the order and survive changes of leader, so each copy simply replaces the one before. Deletions and the starts of
-//! move tasks travel in the same way. Each copy of the settings has a higher revision than the last. If a recovery sets
-//! the home back, a partition has a higher revision than the home, and the home takes over that partition's settings.
+//! Only the home changes the settings. After each change it sends a *copy* of all of them through the channels.
+//! Channels keep the order and survive changes of leader, so each copy simply replaces the one before. Deletions and
+//! the starts of move tasks travel in the same way. The home raises the revision with each copy of the settings. If a
+//! recovery sets the home back, a partition may have a higher revision than the home. Since rules 13, the home then
+//! takes over that partition's settings.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 

@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::time::Millis;
 use crate::topics::subscription::Notification;
 
-/// A message as shown to operators. It has no receipt handle, so it cannot be deleted.
+/// A message as shown to operators. It has no receipt handle: DeleteMessagesById takes its key and id instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct InspectedMessage {

@@ -11,7 +11,7 @@ use crate::ids::{QueueKey, TopicKey};
 use crate::time::Millis;
 
 /// How long expired deduplication ids and receive attempts may stay before the leader proposes a command to drop them.
-/// Any command of a client in that time drops them without an extra log entry.
+/// A send, receive, delete or publish on the same queue or topic in that time drops them without an extra log entry.
 const EXPIRED_ID_GRACE_MILLIS: u64 = 30_000;
 
 impl State {

@@ -1,5 +1,5 @@
-//! Snapshots of the state as a sequence of chunks. Each chunk is encoded, sent and written on its own, so that a
-//! state of any size needs only bounded memory.
+//! Snapshots of the state as a sequence of chunks. Each chunk is encoded, sent and written on its own, so that the
+//! whole state is never in memory in encoded form.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -144,7 +144,8 @@ impl State {
         self.into_parts().map(StatePart)
     }
 
-    /// Splits the state into chunks of about 256 KiB at most when encoded.
+    /// Splits the state into chunks of at most about 256 KiB when encoded. A single part is never split, so the chunk
+    /// with the move tasks and the recently deleted queues can be larger.
     pub fn into_chunks(self) -> impl Iterator<Item = SnapshotChunk> + Send {
         let mut parts = self.into_parts().peekable();
         let mut number = 0;

@@ -285,9 +285,9 @@ pub enum TopicOutcome {
     Subscriptions { found: Vec<Subscriber>, more: bool },
     /// DescribeSubscription.
     Subscription(Box<Subscriber>),
-    /// SubscribeWith: the endpoint has not confirmed yet.
+    /// SubscribeWith, SubscribeHttpEndpoint: the endpoint has not confirmed yet.
     Pending(SubscriptionId),
-    /// Confirm: the confirmed subscription and its topic.
+    /// Confirm, ConfirmWith: the confirmed subscription and its topic.
     Confirmed(TopicKey, SubscriptionId),
 }
 
@@ -453,8 +453,8 @@ pub enum TopicError {
         /// The path in the schema or message, and the reason.
         why: String,
     },
-    /// ConfirmWith: the token belongs to a subscription to another topic (since rules 8) in another region (since
-    /// rules 10).
+    /// ConfirmWith: the token belongs to a subscription to another topic than the one that was named. Since rules 10,
+    /// this is an error only if the two topics are in different regions.
     #[error("the token is for a subscription to another topic")]
     TokenIsOfOtherTopic,
     /// Subscribe, SetSubscription: e-mail has no raw delivery. Since rules 16.

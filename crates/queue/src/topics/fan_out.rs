@@ -1,9 +1,9 @@
 //! Fan-out: adds a *copy* of a published message to the queue of each subscription, in this Raft group or through a
 //! channel.
 //!
-//! All copies in a group refer to the same content in the log. A copy that its queue rejects goes to the dead-letter
-//! queue of the subscription, and is dropped if there is none or if that rejects it too. The copies for one other group
-//! are collected into one item of its channel.
+//! In each Raft group, all copies of the same text refer to one content in the log. A copy that its queue rejects goes
+//! to the dead-letter queue of the subscription, and is dropped if there is none or if that rejects it too. The copies
+//! of a text for one other group are collected into one item of its channel.
 //!
 //! The [glossary](crate#glossary) explains *channel*, *home*, *partition* and *queue group*.
 

@@ -19,8 +19,9 @@ pub(crate) struct EndedSubscription {
 }
 
 impl Topics {
-    /// Keeps a confirmed subscription of an HTTP endpoint for two days, so that it can be restored. Must be called before
-    /// the subscription ends. If `token` is given, it replaces the token that restores the subscription.
+    /// Keeps a confirmed subscription of an HTTP endpoint for two days, so that it can be restored, unless
+    /// `MAX_HTTP_ENDPOINTS` are kept already. Must be called before the subscription ends. If `token` is given, it
+    /// replaces the token that restores the subscription.
     pub(super) fn keep_for_resubscribe(
         &mut self,
         topic: &TopicKey,

@@ -241,7 +241,8 @@ impl Topics {
         Ok(key)
     }
 
-    /// Ends a subscription. Returns its internal queue, if it has one.
+    /// Ends a subscription. Unless a queue was subscribed, returns the key of its internal queue, which exists only if
+    /// the subscription was confirmed.
     pub(super) fn unsubscribe(&mut self, topic: &TopicKey, id: SubscriptionId) -> Option<QueueKey> {
         self.subscriptions.get(&(topic.clone(), id))?;
         debug_assert!(
@@ -255,7 +256,7 @@ impl Topics {
         self.forget_subscription(topic, id)
     }
 
-    /// Removes the data of a subscription. Returns its internal queue, if it has one.
+    /// Removes the data of a subscription. Returns the key of its internal queue, as `unsubscribe` does.
     pub(super) fn forget_subscription(
         &mut self,
         topic: &TopicKey,

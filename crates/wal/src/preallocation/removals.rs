@@ -2,7 +2,8 @@
 //!
 //! Deleting a long queue frees many segments at once. If the file system discards freed blocks on the disk, all syncs
 //! would wait for that, so the segments are removed one by one. The pause between two removals is 20 seconds divided by
-//! the number of waiting segments, but at most 250 ms. So it is 250 ms for up to 80 segments, and 20 ms while 1,000 wait.
+//! the number of waiting segments, but at most 250 ms. So it is 250 ms for up to 80 segments, and 20 ms while 1,000
+//! wait. There is no pause while a new segment waits for disk space, or when the log is closed.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Decides whether recovery knows what damaged writes contained.
 //!
-//! The end mark has the exact state of each group at its position. So a loss before the mark is *known*: when the replay
-//! reaches the mark, each group learns its vote and which entries it should have. If several records are lost after the
-//! mark, not even their groups are known. Such a loss is *unknown*, and any group may lack votes and entries. It stays
-//! unknown until later writes settle it (see [`SinceLoss`]), the file is put back, or the caller clears it. Each new end
-//! mark carries it over, so a restart does not hide it.
+//! The end mark has the exact state of each group at its position. So a loss before the mark is *known*: when the
+//! replay reaches the mark, each group learns its vote and which entries it should have. If several records are lost
+//! after the mark, not even their groups are known. Such a loss is *unknown*, and any group may lack votes and entries.
+//! Later writes that the same replay finds can settle it (see [`SinceLoss`]). Otherwise each new end mark carries it
+//! over, so that a restart does not hide it, until the file is put back or the caller clears it.
 //!
 //! The [glossary](crate#glossary) explains *end mark*, *note*, *summary* and *unknown loss*.
 

@@ -47,8 +47,8 @@ impl PackedKey {
         AcceptedKey { group, id }
     }
 
-    /// The first 64 bits of the key's SHA-256. Different keys can have the same digest, but a cryptographic hash keeps a
-    /// sender from choosing many such keys.
+    /// The first 64 bits of the SHA-256 of the key's bytes. Keys that differ only in where the group ends and the id
+    /// begins have the same digest. The cryptographic hash keeps a sender from choosing many other colliding keys.
     pub(super) fn digest(&self) -> u64 {
         let digest = sha256(match self {
             PackedKey::Uuid(uuid) => uuid.as_bytes(),

@@ -5,9 +5,10 @@
 //! send time, and shared values such as group names become indexes into a list (dictionary encoding). A column that is
 //! zero in all rows takes no memory.
 //!
-//! Packing is lossless, even for fields that are not valid yet, because replicas compare the encoded messages.
+//! Packing is lossless, because replicas compare the encoded messages. That includes fields without a meaning yet, such
+//! as the receive times of a message that was never received.
 //!
-//! The [glossary](crate#glossary) explains *heading* and *origin*.
+//! The [glossary](crate#glossary) explains *heading*. An [`Origin`] is the topic and subscription of a notification.
 
 use std::sync::Arc;
 

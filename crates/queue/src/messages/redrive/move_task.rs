@@ -34,7 +34,7 @@ pub struct MoveTask {
     pub status: MoveTaskStatus,
     /// Messages moved so far.
     pub moved: u64,
-    /// Messages in the queue when the task started.
+    /// The number of messages that were visible in the queue when the task started.
     pub to_move: u64,
     pub started_at: Millis,
 }
