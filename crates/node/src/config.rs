@@ -166,7 +166,7 @@ pub enum Authentication {
     Off,
     /// Everything is allowed, and the log names requests that `On` would reject.
     Advise,
-    /// Only signed requests are accepted.
+    /// Signatures are required. An unsigned request gets only what a policy allows to anonymous callers.
     On,
     /// Signatures are required if that was recorded when the cluster was created.
     AsBootstrapped {
@@ -226,8 +226,8 @@ pub struct NodeConfig {
     pub routers_need_key: bool,
     /// Whether bodies of messages are encrypted.
     pub body_encryption: BodyEncryption,
-    /// Master keys that queues refer to by KmsMasterKeyId. If absent, keys of all names are derived from the
-    /// cluster's.
+    /// Master keys that queues refer to by KmsMasterKeyId. If absent, a key for any name is derived from the cluster's
+    /// master key.
     pub kms_keys: Option<KmsKeys>,
     /// The data folder.
     pub data: PathBuf,

@@ -1,4 +1,4 @@
-//! Gives each folder the parts of the node that it needs, and no others.
+//! Builds a context for each module of this crate: a struct with the parts of the node that this module needs.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

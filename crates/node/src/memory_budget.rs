@@ -1,6 +1,7 @@
-//! Divides the memory of a node. Most goes to the replicated state, and fixed fractions go to bodies, waiting requests and
-//! caches. For example, a budget of 1,100 MiB leaves 1,000 MiB after the reserve, and so a capacity of 400 MiB for the
-//! state.
+//! Divides the memory of a node. After a reserve for the program, the replicated state may fill 40 % of the rest, because
+//! the peak use is up to 2.5 times the size of the state. For example, a budget of 1,100 MiB leaves 1,000 MiB after the
+//! reserve, and so a capacity of 400 MiB for the state. The limits for bodies, waiting requests and caches are fractions of
+//! the whole budget, each with a lower bound.
 
 const MIB: u64 = 1 << 20;
 /// The memory that is set aside for the program, its threads and its buffers, but at most half of the budget.

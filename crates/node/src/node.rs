@@ -81,7 +81,7 @@ const _: () = {
 };
 
 const WAITING_FORWARDED: usize = 1024;
-/// The capacity of the queue for queries from peers. It is small because each peer sends one query at a time.
+/// The capacity of the queue for queries from peers. When it is full, further queries wait in tasks of their own.
 const WAITING_INSPECTIONS: usize = 8;
 
 /// A running node.

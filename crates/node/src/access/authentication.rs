@@ -126,7 +126,7 @@ impl Authenticator {
         Now::of(&self.clock, &self.cluster)
     }
 
-    /// Whether unsigned requests are rejected.
+    /// Whether signatures are required. An unsigned request then gets only what a policy allows to anonymous callers.
     pub(crate) fn requires_signatures(&self) -> bool {
         match self.mode {
             Authentication::AsBootstrapped { asks } => self.cluster.read(|state: &State| {
@@ -137,8 +137,8 @@ impl Authenticator {
         }
     }
 
-    /// Reads who claims to make this request, and when, from its headers. A caller without a valid key is rejected here,
-    /// before its body is read.
+    /// Reads who claims to make this request, and when, from its headers. A caller that names an unknown or disabled key is
+    /// rejected here, before its body is read.
     pub(crate) async fn caller_claim(
         &self,
         head: &Request<Bytes>,

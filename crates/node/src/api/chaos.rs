@@ -370,7 +370,8 @@ impl Call<'_> {
         messages: &mut Vec<Notified>,
         visibility_timeout: Option<Seconds>,
     ) -> bool {
-        // The first message that is received for the first time gets duplicated. If all are such, that is not the last one.
+        // The message to duplicate is the first one with a receive count of 1. Make room only if all messages have that
+        // count, so that the released last message is never the duplicated one.
         let are_new = messages.iter().all(|it| it.message.receive_count == 1);
         let is_allowed = are_new
             && self

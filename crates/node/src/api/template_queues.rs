@@ -13,7 +13,8 @@ use zonemq_queue::queues::attributes::{Change, Tags};
 use super::context::ApiContext;
 use crate::routing::router::Unavailable;
 
-/// How often `CreateQueue` is retried, each time after [`PAUSE`], while the plugin may still create the dead-letter queue.
+/// How many times `CreateQueue` is retried, each time after [`PAUSE`], while the plugin may still create the dead-letter
+/// queue.
 const ATTEMPTS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(100);
 

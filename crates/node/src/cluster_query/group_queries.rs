@@ -1,8 +1,9 @@
 //! Read-only queries about Raft groups, and the choice of the node that answers for each group.
 //!
-//! With queue groups, a node has replicas of only some groups. A query is answered from a local replica if possible, and
-//! otherwise by another node, usually the group's leader. A spread queue has a partition in every queue group, of which one
-//! is its *home* and holds its settings. While the home is down, another group can answer as a stand-in.
+//! With queue groups, a node has replicas of only some groups. Most queries are answered from a local replica if there is
+//! one, and otherwise by another node, usually the group's leader. Queries with traffic counts prefer the leader, which
+//! alone keeps those. A spread queue has a partition in every queue group, of which one is its *home* and holds its
+//! settings. While the home is down, another group can answer as a stand-in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -189,7 +190,8 @@ impl GroupQuery {
         join_all(asked).await
     }
 
-    /// Chooses the node to ask about a group: this node if it has a replica, or the leader, or else any running voter.
+    /// Chooses the node to ask about a group: this node if it has a replica, or the leader, or else any running voter. With
+    /// queue groups, a query for leaders prefers the leader to this node.
     fn holder(&self, router: &Router, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);

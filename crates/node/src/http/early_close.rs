@@ -5,8 +5,8 @@
 //!
 //! A client that has waited for the response and timed out is different: it will send its message again, so its request
 //! must be cancelled to avoid a duplicate. The two clients differ in the time between the request and the close. A server
-//! that was stalled reads both at once and cannot measure that time, so after a stall ([`StallDetector`]) every close takes
-//! effect immediately.
+//! that was stalled reads both at once and cannot measure that time, so during a stall ([`StallDetector`]) and for
+//! [`GRACE`] afterwards, every close takes effect immediately.
 
 use std::io;
 use std::pin::{Pin, pin};

@@ -172,7 +172,7 @@ pub(crate) fn is_this_machine(name: &str) -> bool {
     address.is_ok_and(|address| address.is_loopback()) || is_below(name, "localhost")
 }
 
-/// Whether the name is outside of the public DNS: it has no dot, or a private domain.
+/// Whether no web site can register this name: it has no dot, or is in one of the [`PRIVATE_DOMAINS`].
 fn is_private(name: &str) -> bool {
     !name.contains('.') || PRIVATE_DOMAINS.iter().any(|domain| is_below(name, domain))
 }

@@ -22,7 +22,7 @@ pub(super) struct Backlog {
     pub(super) delayed: u64,
     pub(super) oldest_age_millis: u64,
     pub(super) rates: Rates,
-    /// How often the first message has been received.
+    /// How many times the first message has been received.
     pub(super) first_receive_count: u32,
     /// Receivers that wait for a message at this moment.
     pub(super) waiting_receivers: usize,

@@ -20,8 +20,8 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
         .values()
         .filter(|it| it.wanted == NodeRole::Voter);
     if voters.count() >= SAFE_COPIES {
-        // Record that the cluster was replicated, since the smaller member list will no longer show that the operator wants
-        // so.
+        // Record that the cluster has had `SAFE_COPIES` voters, since the smaller member list will no longer show that the
+        // operator wants that many.
         execute(
             router,
             Command::AccessKey(Box::new(AccessKeyCommand::note_replication())),

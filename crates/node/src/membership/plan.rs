@@ -1,8 +1,9 @@
 //! Decides which nodes vote after a change of members. This is pure logic, so that tests can cover every case.
 //!
 //! A cluster aims for three voters, or five if it has five zones; all other nodes are learners. Current voters keep their
-//! votes if possible, and a free vote goes to the zone with the fewest voters. A change is rejected unless a majority of
-//! the voters responds before and after it, or if it would newly put a majority of the voters into a minority of the zones.
+//! votes if possible, and a free vote goes to the zone with the fewest voters. A change needs a majority of the current
+//! voters and a majority of the future voters to respond. It is also rejected if it would newly put a majority of the
+//! voters into at most half of the zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! A reconciliation loop that brings the actual membership in line with the desired members in the replicated state. On
 //! every node, it updates the links to peers. On the leader, it changes Raft's membership one [`Step`] at a time. Each step
-//! follows from the current and the desired membership alone, so a new leader continues where the last one stopped.
+//! is derived anew from the current and the desired membership, and from the progress of the nodes. No plan is stored, so a
+//! new leader continues where the last one stopped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

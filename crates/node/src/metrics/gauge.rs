@@ -25,7 +25,7 @@ pub(super) fn metric_in<M: Metric + Clone + Default>(
     metric
 }
 
-// Converts a value to the signed type of gauges. Indexes and counts stay far below 2^63.
+/// Converts a value to the signed type of gauges. Indexes and counts stay far below 2^63.
 pub(super) fn gauge_value(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }

@@ -2,8 +2,9 @@
 //!
 //! Access keys are stored in the cluster's own group, and a queue group's leader reads them from its local replica of that
 //! group. This replica can lag, as when its link to the cluster's leader is cut. If the queue group has recorded a newer
-//! revision of the keys, its leader serves nothing (`leader/queue_group.rs`). If not, the leader delays a change of keys.
-//! In both cases, it tries to catch up, and otherwise transfers its leadership to a node that is up to date.
+//! revision of the keys than that replica has, its leader serves nothing (`leader/queue_group.rs`). Otherwise the leader
+//! still serves, but an operator's change of keys waits until it has caught up. In both cases, the leader tries to catch
+//! up, and otherwise transfers its leadership to a node that is up to date.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

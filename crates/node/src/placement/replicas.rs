@@ -2,7 +2,7 @@
 //!
 //! Each queue group has a [`ReplicaSupervisor`] here, which loops: wait until the group is wanted on this node, run the
 //! replica, and remove it. A replica is removed only after the group's leader has reported a settled membership without
-//! this node, with a term and a commit index that are not behind the replica's own.
+//! this node, with a term that is not behind the replica's, and a commit index that covers the replica's whole log.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

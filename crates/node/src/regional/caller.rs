@@ -8,8 +8,8 @@
 //!
 //! The first three words are the client's address, its transport, and the router's port that it has called. The next three
 //! are a grant that renews the router's lease (see `leases.rs`). `SESSION SEQUENCE` is the request id of a receive that can
-//! be resumed at another node. `MOVES WAITED` says how often that receive has been resumed, and how long it has waited. The
-//! HMAC covers all other words.
+//! be resumed at another node. `MOVES WAITED` says how many times that receive has been resumed, and how long it has
+//! waited. The HMAC covers all other words.
 //!
 //! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
 //! verify the header still never takes the router for a caller on its own machine.

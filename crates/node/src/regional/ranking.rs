@@ -2,8 +2,8 @@
 //!
 //! New requests go to the node with the best [`Reach`]. Among equals, a node that can serve is preferred, then the one with
 //! the highest term, then the leader. The router *leaves* a node whose reach has been worse than another's for [`GRACE`]:
-//! it stops waiting for that node's responses. Nodes are only compared with each other, so if all are silent, or all lack a
-//! majority, no request is given up.
+//! it stops waiting for that node's responses. Nodes are only compared with each other, so if all are silent, or all
+//! respond but lack a majority, no node is left.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

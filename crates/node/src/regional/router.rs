@@ -240,7 +240,7 @@ impl Forwarder {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
             None => None,
         };
-        // An isolated node can still serve its own paths, such as its status, and the lessons depend on that.
+        // An isolated node can still serve its own paths, such as its status, so these need no majority.
         let needed = if is_own { Reach::Node } else { Reach::Majority };
         let response = match self.forward(caller, &request, needed).await {
             Ok(response) => response,

@@ -118,7 +118,8 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         .filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group)))
         .max();
     let home = router.groups.route_to_queue(queue);
-    // Any partition has all acknowledged changes, but only all groups together can tell that none is left.
+    // The repair goes through the home group, so that group must have answered. Newer settings can be taken from any
+    // partition, but the queue counts as deleted only if all groups have answered, and no partition has it.
     if !views.contains_key(&GroupId(home.id.0)) || (latest.is_none() && !have_all_answered) {
         return;
     }

@@ -1,7 +1,7 @@
 //! Counts messages by queue on the leader, where requests are executed, and records what happened to each.
 //!
-//! The counts grow while this node leads, and are never reset. Two readings give a rate; a new leader has its own
-//! counts.
+//! The counts grow while this node leads, and last until their queue is deleted or the replica stops. Two readings give a
+//! rate; a new leader has its own counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

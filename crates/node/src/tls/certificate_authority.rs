@@ -1,8 +1,8 @@
-//! The cluster's own certificate authority, for `--tls auto`. It is created once, and shared by all nodes as a secret
-//! of the cluster. Its certificates do not expire, so that a cluster can be off for any time.
+//! The cluster's own certificate authority, for `--tls auto`. It is created once, and shared by all nodes as a secret of
+//! the cluster. Its certificates are valid until the year 4096, so that a cluster can be off for any time.
 //!
-//! Keys use random numbers of the cryptographic library, not those of the world, since simulated clients use plain
-//! HTTP.
+//! Keys use random numbers of the cryptographic library, not those of the `World`, which the simulator controls.
+//! Simulations stay deterministic, since their clients use plain HTTP.
 
 use std::net::IpAddr;
 

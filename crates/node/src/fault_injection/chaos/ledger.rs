@@ -86,8 +86,8 @@ struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
     /// The fingerprints of the failed entries that have not been sent again.
     failed_entries: BTreeSet<u64>,
-    /// The fingerprints of failed entries that were sent again. These never fail a second time, because a retry cannot be
-    /// told from another sender's equal body.
+    /// The fingerprints of failed entries that were sent again. While they are remembered (at most [`MAX_FAILED_ENTRIES`]),
+    /// these do not fail a second time, because a retry cannot be told from another sender's equal body.
     repeated_entries: BTreeSet<u64>,
     first_failed_entry: Option<Example>,
     /// How many more batches pass unharmed, unless all failed entries are sent again before.
