@@ -21,7 +21,7 @@ pub(crate) enum Added {
     Full,
 }
 
-/// Polls until nothing new arrives. Returns at once if no other task is ready.
+/// Polls until nothing new arrives. If no other task is ready, that takes only a few yields.
 pub(crate) async fn coalesce(mut poll: impl FnMut() -> Added) {
     let mut quiet = 0;
     for _ in 0..MAX_POLLS {

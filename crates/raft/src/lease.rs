@@ -5,7 +5,7 @@
 //!
 //! Each such piece of evidence is a [`Grant`]. Within 0.5 s of it, plus two round trips for each hop, the request goes
 //! on. After that, it waits for a renewal before its next step. Four seconds after the last grant, it is dropped even
-//! if it already waits for its log entry. With one hop of 50 ms, a grant is valid for 0.6 s.
+//! if it already waits for its log entry. With one hop whose round trip takes 50 ms, a grant is valid for 0.6 s.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! This is the only crate that names openraft. It gives openraft a log (`storage`, on `zonemq-wal`), a `state_machine`
 //! and a network (`replication`, on `transport`), and gives the node a [`Group`] for its proposals. Each folder is one
-//! mechanism; its `mod.rs` says when it runs and what it must never do.
+//! mechanism, which its `mod.rs` introduces.
 //!
 //! Each paragraph of modules below is a layer. A module imports only from later paragraphs, which `tests/conventions`
 //! checks.

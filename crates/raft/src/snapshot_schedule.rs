@@ -245,8 +245,9 @@ struct SinceLast {
 }
 
 /// Whether a snapshot is due. The log must have grown by the configured size, and by twice the size of the new
-/// snapshot. So each byte is written about 1.5 times, and a start reads little more log than snapshot. A snapshot is
-/// also due if most messages of the last one are deleted, because their bodies take space until then.
+/// snapshot. So each byte is written about 1.5 times, and a node with a large state starts from a log of about twice
+/// the snapshot's size at most. A snapshot is also due if most messages of the last one are deleted, because their
+/// bodies take space until then.
 fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
     let SinceLast {
         applied_bytes,

@@ -15,7 +15,7 @@ use crate::group_store::GroupStore;
 use crate::members::Membership;
 use crate::{GroupConfig, Host, LinkKey, NodeIdentity, Peers};
 
-/// It must live as long as its store.
+/// The node's temporary folder and host, which must outlive the stores that are opened on them.
 pub(crate) struct TestNode {
     folder: TempDir,
     pub(crate) host: Arc<Host>,

@@ -1,15 +1,16 @@
 //! All timeouts of elections and heartbeats. They depend on each other, as the assertions at the end show.
 //!
-//! A leader sends a heartbeat every 80 ms. Each one starts a *lease* of 200 ms on a follower, in which it votes for no
-//! other node. So the leader may answer reads for 150 ms after sending a heartbeat that a majority has accepted, which
-//! leaves a margin for clocks that run at different speeds. After 320 ms of silence, a follower runs for leader.
+//! Unless its group is idle, a leader sends a heartbeat every 80 ms. Each one starts a *lease* of 200 ms on a follower,
+//! in which it votes for no other node. So the leader may answer reads for 150 ms after sending a heartbeat that a
+//! majority has accepted, which leaves a margin for clocks that run at different speeds. After 320 ms of silence, a
+//! follower runs for leader.
 
 use std::time::Duration;
 
 use zonemq_bug_injection::{Limit, limit};
 
-/// A time that is proportional to the election timeout, which only the simulator can change. The assertions therefore
-/// hold for every election timeout.
+/// A time that is proportional to the election timeout, which only the simulator can change. Assertions that compare
+/// only such times therefore hold for every election timeout.
 #[derive(Clone, Copy, Debug)]
 pub struct Scaled(u64);
 
@@ -79,7 +80,8 @@ pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
 /// also on busy machines, and may need several rounds.
 pub(crate) const STEP_DOWN_PAUSE: Scaled = Scaled(5_000);
 
-/// How long a candidate waits for votes in the first round. Each further round is twice as long.
+/// How long a candidate waits for votes in the first round. Each further round is twice as long, up to `MAX_DOUBLINGS`
+/// times.
 const FIRST_ROUND: Scaled = Scaled(150);
 const MAX_DOUBLINGS: u32 = 4;
 /// The upper limit of a candidate's random pause before a further round. The pause is also shorter than that round.

@@ -41,8 +41,8 @@ enum WaitEnd {
 }
 
 impl LeaderService {
-    /// Executes a receive without waiting. It is proposed only if it may find a message, or the state machine must
-    /// decide otherwise.
+    /// Executes a receive without waiting. The receive is proposed only if it may find a message, or only the state
+    /// machine can answer it, as for a retry or a queue that does not exist.
     pub(super) async fn receive(
         &self,
         request: Box<Request>,

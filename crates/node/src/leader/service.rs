@@ -450,8 +450,8 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Fails unless a majority confirms that this node still leads. Every answer without a log entry, such as an empty
-    /// receive, needs that.
+    /// Fails unless a majority confirms that this node still leads. An answer without a log entry, such as an empty
+    /// receive, needs that if a deposed leader could get it wrong.
     pub(super) async fn confirm_leadership(&self) -> Result<(), ProposeError> {
         // Boxed, since a waiting receiver does not need it yet.
         if Box::pin(self.group.confirm_leadership()).await {

@@ -33,8 +33,8 @@ impl LeaderService {
         is_wanted && self.group.read(|state| is_spreadable(state, queue))
     }
 
-    /// Spreads a queue that was just created or changed, if all queues are to be spread. Messages of topics and of other
-    /// queues come without a send.
+    /// Spreads a queue that was just created or changed, if all queues are to be spread. Waiting for the first send is
+    /// not enough, because messages from topics and from other queues arrive without one.
     pub(super) async fn spread_if_all_are(
         &self,
         queue: Option<QueueKey>,

@@ -1,7 +1,9 @@
-//! Finds the *crowded* queue groups, which sends to a spread queue avoid. Pure.
+//! Finds the *crowded* queue groups, which sends to a [spread queue](zonemq_queue::spread) avoid, so that no node fills
+//! up before the others.
 //!
-//! A group is crowded if its fullest node has less than half of the spare disk space of the best group, or stores too
-//! many more messages than in the emptiest group: over 1,300 if that has 1,000.
+//! A group is crowded if its fullest node has less than half of the spare disk space of the best group, or stores more
+//! than 1.1 times the messages of the emptiest group's fullest node, plus 200. If that node has 1,000 messages, a group
+//! with a node that has more than 1,300 is crowded.
 
 use std::collections::{BTreeMap, BTreeSet};
 

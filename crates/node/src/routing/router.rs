@@ -111,8 +111,8 @@ pub(crate) struct Router {
 }
 
 impl Router {
-    /// Executes a command on the leader. A receive from an empty queue waits first, up to its wait time. The caller
-    /// of a change of queues is recorded once the rules allow it.
+    /// Executes a command on the leader. A receive from an empty queue waits first, up to its wait time. `requester` is
+    /// the caller, whom the leader checks against access policies, and records for commands that change queues.
     pub(crate) async fn execute(
         &self,
         command: Command,

@@ -221,8 +221,8 @@ impl DiskMonitor {
     }
 
     fn record(&self, free_bytes: u64, reserve_bytes: u64) {
-        // Hysteresis: a full disk needs a quarter more than the reserve, which is at least one segment. Otherwise,
-        // sends would alternately be accepted and rejected.
+        // Hysteresis: a full disk needs the reserve plus a quarter of it, and that quarter is at least one segment.
+        // Otherwise, sends would alternately be accepted and rejected.
         let hysteresis = reserve_bytes / RESERVED_SEGMENTS;
         let was_full = self.disk.borrow().is_full;
         let needed = reserve_bytes + if was_full { hysteresis } else { 0 };

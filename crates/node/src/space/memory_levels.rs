@@ -3,7 +3,7 @@
 //! A node's *level* is its memory use in percent of its [capacity](crate::memory_budget::MemoryBudget::capacity_bytes).
 //! From 60 % on, a leader hands over to a much emptier node. From 80 % on, a group refuses sends, first to its largest
 //! queues ([`Thresholds`]). A follower is paused if the state would exceed its capacity, and it is much fuller than the
-//! leader.
+//! leader. A follower that is needed for the majority is paused only if it would run out of memory.
 
 use std::collections::BTreeMap;
 
@@ -22,10 +22,11 @@ const HAND_OVER_MARGIN: u64 = 50;
 /// The level up to which small queues still accept sends. It is above 100, because a queue grows when its messages are
 /// received.
 const SMALL_QUEUES_END_PERCENT: u64 = 110;
-/// A queue is small if it has less than this percentage of the largest one's size. Above the capacity, all small queues
-/// together must also hold less than this percentage of the capacity.
+/// A queue is small if it has less than this percentage of the largest one's size. From a level of 100 % on, small
+/// queues have room only while together they hold less than this percentage of the capacity.
 const SMALL_PERCENT: u64 = 5;
-/// A follower keeps up if its reported level is within this many points of the current one, plus a quarter of that.
+/// A follower keeps up if its reported level differs from its current level by at most this many points plus a quarter
+/// of the current level.
 const KEEPS_UP_POINTS: u64 = 10;
 
 /// The memory use of a node, in percent of its capacity. `now` is its level once it has applied as much as this node.
@@ -113,7 +114,8 @@ impl Levels {
 
 /// Which queues are refused at each level. The size from which a queue is refused falls as the memory fills, so each queue
 /// that grows leaves some memory for smaller ones. If the largest queue has 100 MB, that size is 100 MB at 80 %, 50 MB at
-/// 90 %, and 5 MB from 99 % to 110 %.
+/// 90 %, and 5 MB at 99 %. From 100 % to 110 %, it stays at 5 MB while the small queues have room. If they have none,
+/// or above 110 %, all queues are refused.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Thresholds {
     largest_bytes: u64,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! file:    magic | format version | header | parts of group 0 | parts of group 1 | ... | end
-//! record:  length | CRC32C, from the checksum of the record before | encoded Record
+//! record:  length | CRC32C, seeded with the previous record's | encoded Record
 //! ```
 //!
 //! The parts are those in which a snapshot is sent to a peer. Only the last record shows that the file is complete.

@@ -3,8 +3,9 @@
 //!
 //! A cluster is bootstrapped only when all its nodes answer that they have no data, and each has stored the cluster id
 //! durably, as a *note* in its log, before the first entry is written. So a node that has neither a log nor a note must
-//! have lost its disk. It waits for a leader that is confirmed by a majority without this node. The last entry of that
-//! leader's log is the most that this node can ever have acknowledged.
+//! have lost its disk. It waits for a leader that is confirmed by a majority without this node. That leader's log has
+//! every committed entry that this node can have acknowledged. In a group of two, the other node's complete log is
+//! enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-/// The wall clock slews the queue time by at most one part in this: 1 ms per second, 86 s per day.
+/// The wall clock slews the queue time by at most one part in this: 1 ms per second, or up to 86 s per day.
 const SLEW_DIVISOR: u32 = 1_000;
 /// The most time since the last stamp that counts for slewing. So a wall clock that is wrong for a moment moves the
 /// queue time by at most 10 ms, even after a quiet night.

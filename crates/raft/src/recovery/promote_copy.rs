@@ -18,7 +18,8 @@ pub enum PromoteError {
     /// Other nodes had more data than this.
     #[error("the copy is damaged or incomplete: run `zonemq check-store` for details")]
     Damaged,
-    /// The folder's replicas of queue groups have voted under its own id.
+    /// The cluster has queue groups. Their replicas in this data folder have voted under the learner's id, so the
+    /// folder cannot take another one.
     #[error(
         "a cluster with queue groups needs no converted copy: start this node as it is, and run `zonemq recover`"
     )]

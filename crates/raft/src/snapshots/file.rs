@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! file:   magic | format version | frame | frame | ...
-//! frame:  length | CRC32C, from the frame's position in the file | encoded Frame
+//! frame:  length | CRC32C, seeded with the frame's position in the file | encoded Frame
 //! ```
 //!
 //! The first frame identifies the snapshot, and the last one shows that it is complete. Frames are small and have

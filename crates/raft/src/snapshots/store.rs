@@ -117,7 +117,7 @@ impl SnapshotStore {
         result.await.map_err(|_| closed())?
     }
 
-    /// Removes the latest snapshot, because its content is wrong.
+    /// Removes the latest snapshot, because its content is wrong or the replica is given up.
     pub(crate) async fn discard(&self) -> io::Result<()> {
         let (done, result) = oneshot::channel();
         self.ask(Request::Discard(done)).await?;

@@ -28,7 +28,7 @@ use crate::storage::segment_lookup::with_segments;
 
 /// A segment is sparse if less than one part in this many of its payload is live.
 const SPARSE_DIVISOR: u64 = 2;
-/// The bytes that are copied in one step. With `COPY_PAUSE` after each, that is at most 20 MiB per second on a node,
+/// The bytes that are copied in one step. With `COPY_PAUSE` after each, that is about 20 MiB per second on a node,
 /// which leaves most of the disk to the clients.
 const COPY_BYTES: usize = 1 << 20;
 const COPY_PAUSE: Duration = Duration::from_millis(50);
@@ -62,7 +62,8 @@ pub(crate) struct Compactor {
     pauses: watch::Sender<()>,
 }
 
-/// While this exists, the bodies of all messages that a later state has stay in the log, unless a disk is full.
+/// Keeps new compactions from starting, unless space is short. So if the state is cloned after this was created, the
+/// bodies of its messages stay in the log until this is dropped.
 #[derive(Debug)]
 pub(crate) struct CompactionPause {
     _counted: watch::Receiver<()>,

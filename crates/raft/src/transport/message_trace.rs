@@ -1,5 +1,5 @@
-//! Records every message between nodes, and emits a trace event for it. The simulator draws its reports from these
-//! events.
+//! Records the messages of RPCs between nodes, except renewals of leases, and emits a trace event for each. The
+//! simulator draws its reports from these events.
 //!
 //! A message is identified by its two nodes, service, RPC id, direction, and its number within the RPC.
 
