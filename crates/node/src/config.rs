@@ -161,10 +161,10 @@ pub enum PlainHttp {
 /// Whether requests must be signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Authentication {
-    /// No signature is checked, and every caller may do everything. An access key of twelve digits selects the
-    /// account.
+    /// No signature is checked, and every caller may use all operations of SQS and SNS. An access key of twelve digits
+    /// selects the account.
     Off,
-    /// Everything is allowed, and the log names requests that `On` would reject.
+    /// Requests are allowed as with `Off`, and the log names requests that `On` would reject.
     Advise,
     /// Signatures are required. An unsigned request gets only what a policy allows to anonymous callers.
     On,
@@ -215,7 +215,7 @@ pub struct NodeConfig {
     pub link_keys: Vec<LinkKey>,
     /// TLS for clients.
     pub tls: ClientTls,
-    /// Whether TLS is required.
+    /// Whether callers on other machines must use TLS.
     pub plain_http: PlainHttp,
     /// Whether signatures are required.
     pub authentication: Authentication,
@@ -233,7 +233,7 @@ pub struct NodeConfig {
     pub data: PathBuf,
     /// The marker files that were found in the data folder.
     pub marks: Vec<FolderMark>,
-    /// The fingerprint of the cluster key that has last decrypted the data in that folder, if it is known.
+    /// The fingerprint of the cluster key that has last decrypted the data folder, if it is known.
     pub last_key: Option<String>,
     /// Size of the log files.
     pub segment_bytes: u64,
@@ -254,9 +254,10 @@ pub struct NodeConfig {
     /// The release that this node runs.
     pub build: Build,
     /// How long all nodes must have supported a new rules version (the behaviour of the state machine) before the cluster
-    /// switches to it. Until then, a downgrade is possible. With `None`, this node never raises the version.
+    /// switches to it. Until then, a downgrade is possible. With `None`, this node does not raise the version of an
+    /// existing cluster. A new cluster switches without waiting in either case.
     pub raise_rules_after: Option<Duration>,
-    /// All known nodes of the cluster, including this one. In a new cluster all of them vote.
+    /// The nodes of the cluster that this node knows at its start, including itself. In a new cluster all of them vote.
     pub members: Vec<Member>,
     /// Creates a new cluster if the folder is empty. Set on exactly one node of a new cluster.
     pub bootstrap: bool,
@@ -328,6 +329,7 @@ pub struct OtherServices {
     pub is_bridge: bool,
     /// Whether the emulator gets only those calls of STS that zonemq does not answer.
     pub is_only_for_sts: bool,
-    /// Receives a warning for the user about each forwarded call that expects the emulator to reach a queue or topic.
+    /// Receives warnings for the user about forwarded calls that expect the emulator to reach a queue or topic. While the
+    /// channel is full, warnings are dropped.
     pub warnings: tokio::sync::mpsc::Sender<String>,
 }

@@ -129,7 +129,7 @@ impl Endpoints {
 
     /// Applies the special routes of servers for tests. Returns the other emulator if the headers show that the request is
     /// for it. Otherwise rewrites a probe of `/` to `/health`, and the health check of another emulator to that of
-    /// LocalStack.
+    /// LocalStack, unless the forwarding should pass it on.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
         let emulator = Forwarding::of(&self.node)
             .filter(|it| forwarding::is_for_other_service(it.to, request));

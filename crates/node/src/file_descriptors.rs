@@ -4,11 +4,11 @@
 
 /// The descriptors that are set aside for listeners, locks, the runtime, the active log segments and snapshots.
 const RESERVED: usize = 32;
-/// Connections with peers get the limit divided by this. There are four to and four from each peer, and for a minute as
-/// many again for each peer that became unreachable.
+/// Connections with peers get the process's limit divided by this, up to [`MAX_PEER_CONNECTIONS`]. There are four to and
+/// four from each peer, and for a minute as many again for each peer that became unreachable.
 const PEERS_SHARE: usize = 4;
 const MAX_PEER_CONNECTIONS: usize = 1024;
-/// Full log segments that are open for reading get the limit divided by this.
+/// Full log segments that are open for reading get the process's limit divided by this, up to [`MAX_SEGMENTS`].
 const SEGMENTS_SHARE: usize = 8;
 const MAX_SEGMENTS: usize = 1024;
 /// The upper bound for client connections, since each one needs memory as well.

@@ -73,14 +73,15 @@ impl Inspector {
         parts.await.into_iter().flatten().flatten().collect()
     }
 
-    /// A message with its content, if a queue holds it.
+    /// A message with its content, if a queue of a group that answers holds it.
     pub async fn message(&self, id: MessageId) -> Option<Value> {
         let question = GroupQuery::Message(id);
         let parts = question.ask_all(&self.0.router, |it| message_in(&self.0, it, id));
         parts.await.into_iter().flatten().flatten().next()
     }
 
-    /// A member's `/admin/overview`, with the last `entries` entries of its log.
+    /// A member's `/admin/overview`, with the last `entries` entries of its log. A member that hears another node as its
+    /// leader leaves out the queues, whatever `without_queues` says.
     pub async fn overview(&self, member: &Member, entries: u64, without_queues: bool) -> Answer {
         query_node(
             &self.0,
@@ -117,7 +118,8 @@ impl Inspector {
         serde_json::from_str(&answer.ok()?).ok()
     }
 
-    /// Sends a request to a node's API address, signed as the operator. The error says why there is no response.
+    /// Sends a request to a node's API address, signed as the operator if this node has a cluster key. The error says why
+    /// there is no response.
     pub async fn send_as_operator(
         &self,
         api: &Address,

@@ -219,7 +219,8 @@ impl Mistakes {
         self.state.lock().lookups.seen.remove(&lookup);
     }
 
-    /// Whether a client has created the queue since its failed lookup was noted.
+    /// Whether a client has created the queue through this node since its failed lookup was noted. Also true if that lookup
+    /// was forgotten, because the limiter was full.
     pub(crate) fn was_created(&self, queue: &Named) -> bool {
         let lookup = Mistake::Lookup(queue.clone());
         !self.state.lock().lookups.seen.contains_key(&lookup)

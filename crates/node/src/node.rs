@@ -393,7 +393,8 @@ impl Node {
         self.status.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Transfers the leadership of this node's groups to other nodes, lets running requests finish, and stops.
+    /// Tries to transfer the leadership of this node's groups to other nodes, gives running requests a few seconds to
+    /// finish, and stops.
     pub async fn shutdown(mut self) {
         self.announce_shutdown();
         self.leave.send_replace(true);

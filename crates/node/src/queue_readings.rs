@@ -51,7 +51,7 @@ fn reading(
     }
 }
 
-/// The queues of all groups, each once, in the order of their keys.
+/// The queues of these replicas, each once, in the order of their keys.
 pub(crate) fn read_all_queues(groups: &[Arc<LeaderService>]) -> Vec<QueueReading> {
     let mut all: Vec<QueueReading> = groups.iter().flat_map(|it| read_queues(it)).collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));

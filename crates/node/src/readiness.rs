@@ -1,5 +1,5 @@
-//! Holds back health checks and requests until the queue file (`--queues`) has been applied. So a client that only waits
-//! for an open port, or for any response, also finds all queues of the file.
+//! Makes health checks fail, and requests wait, until the queue file (`--queues`) has been applied. So a client that only
+//! waits for an open port, or for any response, also finds all queues of the file.
 
 use std::time::Duration;
 

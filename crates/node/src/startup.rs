@@ -1,5 +1,5 @@
-//! Responds on the API port while the node reads its stored data, which can take minutes. Health checks get their
-//! response at once, so that no supervisor restarts the node. All other requests wait until it has started.
+//! Responds on the API port while the node reads its stored data, which can take minutes. `/health` and `/health/live` get
+//! their response at once, so that no supervisor restarts the node. All other requests wait until it has started.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};

@@ -137,8 +137,8 @@ impl Authenticator {
         }
     }
 
-    /// Reads who claims to make this request, and when, from its headers. A caller that names an unknown or disabled key is
-    /// rejected here, before its body is read.
+    /// Reads who claims to make this request, and when, from its headers. If signatures are required, a caller that names
+    /// an unknown or disabled key is rejected here, before its body is read.
     pub(crate) async fn caller_claim(
         &self,
         head: &Request<Bytes>,
@@ -201,7 +201,8 @@ impl Authenticator {
         }
     }
 
-    /// Records in a new cluster that it requires signatures. This must precede its first queue, topic or queue group.
+    /// Records that a new cluster requires signatures, if this node is configured to ask for that. This must precede the
+    /// cluster's first queue, topic or queue group.
     pub(crate) async fn record_requirement(&self, router: &Router) -> Result<(), String> {
         if self.mode != (Authentication::AsBootstrapped { asks: true }) {
             return Ok(());
@@ -299,7 +300,7 @@ impl Authenticator {
         })
     }
 
-    /// Signs a request to another node as the operator.
+    /// Signs a request to another node as the operator. Without a cluster key, the request stays unsigned.
     pub(crate) fn sign(&self, request: &mut Request<Bytes>) {
         if let Some(key) = self.root.first() {
             let signature = Signature {
@@ -377,7 +378,7 @@ impl Authenticator {
     }
 }
 
-/// Reads the claim of a signature, if it is recent.
+/// Reads the claim of a signature; `None` for an unsigned request. Fails if the claim is malformed or not recent.
 pub(crate) fn read_claim(head: &Request<Bytes>, now: Now) -> Result<Option<Claim>, Denied> {
     let claim = Claim::read(head).map_err(to_denied)?;
     if let Some(claim) = &claim {
@@ -450,7 +451,7 @@ pub(crate) fn verified_caller(
 }
 
 /// Waits until this node's replica is complete, and has applied the entries that its log holds now. Until then, a node that
-/// has just started has outdated access keys.
+/// has just started may have outdated access keys. Fails after [`CATCH_UP_TIMEOUT`].
 async fn catch_up(group: &Group) -> Result<(), Denied> {
     let had = group.status().last_log_index;
     let applied = group.wait_for(|now| now.copy == CopyState::Complete && now.applied_index >= had);

@@ -58,8 +58,8 @@ pub(crate) enum Access {
     ConsoleLink,
     /// Requires the operator's signature on each request: the handler takes it as `OperatorRequest`.
     Operator,
-    /// Requires the operator's signature or the console's session cookie. If clients need not sign, callers on the
-    /// node's own machine are also allowed.
+    /// Requires the operator's signature, the console's session cookie, or a caller in a network of `--admin-from`. If
+    /// clients need not sign, callers on the node's own machine are also allowed.
     OperatorOrLocal,
     /// Like `OperatorOrLocal` if clients need not sign. Otherwise like `Operator`: the console's cookie is not enough.
     OperatorIfClientsSign,
@@ -196,7 +196,7 @@ async fn require_signed(
     signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
 }
 
-/// Accepts a request of the operator. If clients need not sign, a request from this machine counts as one.
+/// Accepts a request that [`Access::OperatorOrLocal`] allows.
 async fn check_operator_or_local(
     node: &AccessContext,
     caller: SocketAddr,

@@ -201,7 +201,8 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Stores a change, and waits until the queue groups know it.
+/// Stores a change, and waits for the queue groups to learn of it. A deletion or disabling fails if they do not confirm it.
+/// Any other change succeeds anyway, after at most [`SPREAD_TIMEOUT`] of waiting.
 async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), Refusal> {
     let revokes = matches!(
         command,

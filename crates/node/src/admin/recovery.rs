@@ -64,8 +64,9 @@ async fn recover_cluster(
     Json(plan.for_any_release()).into_response()
 }
 
-/// Carries out the steps of a plan that are possible now, and returns the failures. Other steps wait until the cluster's
-/// own group has a leader: only that leader knows all nodes, and so all replicas of the other groups.
+/// Carries out the steps of a plan that are possible now, and returns the failures. Removals of nodes and steps for queue
+/// groups are skipped while the cluster's own group has no leader: only that leader knows all nodes, and so all replicas of
+/// the other groups.
 async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan
         .diagnosis

@@ -148,7 +148,8 @@ impl<'a> Forwarding<'a> {
             .ok_or(why)
     }
 
-    /// Calls one of the emulator's own paths. Returns its JSON, or `None` if it does not have the path.
+    /// Calls one of the emulator's own paths. Returns its JSON, or `None` for a status that is no success, as for an
+    /// unknown path. Fails if the emulator cannot be reached, or responds with 503.
     pub(crate) async fn ask(&self, method: Method, path: &str) -> Result<Option<Value>, String> {
         let (address, limit) = (
             &self.to.address,

@@ -34,7 +34,8 @@ use crate::policies::condition_keys::with_headers;
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
 
-/// The operations that run to their end even if the client closes its connection right away (see `http/early_close.rs`).
+/// The operations that keep running for a short time if the client closes its connection right away (see
+/// `http/early_close.rs`).
 pub(crate) const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 
 /// A response of the API port. The body is complete (`Left`) for SQS and SNS, and may be streamed (`Right`) otherwise.
@@ -55,7 +56,8 @@ enum Sender {
     Application,
     /// The bridge to `MiniStack`. Its requests are exempt from chaos, and a missing queue causes no hint.
     Bridge,
-    /// `zonemq trigger`. A missing queue causes no hint, because the trigger reports it itself if it outlasts a reset.
+    /// `zonemq trigger`. A missing queue usually causes no hint, because the trigger itself reports a queue that stays
+    /// missing.
     Trigger,
 }
 
@@ -174,8 +176,8 @@ async fn serve(
     Ok(response.map(|body| node.router.responses.count(body)))
 }
 
-/// Decodes a request and identifies its caller. The headers are dropped here: thousands of receivers may wait, and do
-/// not need them.
+/// Decodes a request and identifies its caller. The headers are dropped here, unless `queue_lookup` may need them:
+/// thousands of receivers may wait, and do not need them.
 async fn read<'a>(
     node: &'a ApiContext,
     caller: IpAddr,
@@ -272,7 +274,8 @@ async fn identify(
     identity.map_err(|denied| Failure::denied(request, denied))
 }
 
-/// Applies the origin check and the TLS requirement, which hold for every caller. Returns the reason for a rejection.
+/// Applies the origin check and the TLS requirement, which hold even for signed requests. Returns the reason for a
+/// rejection.
 fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
@@ -281,7 +284,7 @@ fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Opt
         .err()
 }
 
-/// Rejects a change that a link or an image on any web page could have asked for.
+/// Rejects a change that a link or an image on any web page could have asked for, unless signatures are required.
 fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Result<(), Failure> {
     if request.method() == Method::POST || node.authenticator.requires_signatures() {
         return Ok(());
@@ -297,7 +300,8 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
     })
 }
 
-/// Executes a decoded request. Waits first until the node's queue file (`--queues`) has been applied.
+/// Executes a decoded request. Waits first until the node's queue file (`--queues`) has been applied, and fails if that
+/// takes longer than the request timeout.
 async fn answer(
     node: &ApiContext,
     caller: IpAddr,

@@ -1,5 +1,5 @@
-//! Finds the queue that a request means, if the one that it names does not exist. Every request first goes to the queue
-//! that it names, so only requests that miss pay for the search. A request is then repeated in two cases.
+//! Finds the queue that a request means, if the one that it names does not exist. A request normally goes to the queue that
+//! it names first, so only requests that miss pay for the search. A request is then repeated in two cases.
 //!
 //! If a configuration file of ElasticMQ defines a queue of that name, the request means that queue, in the default account
 //! and region. If the request has no signature and no region in its URL, it means the account's only queue of that name, in

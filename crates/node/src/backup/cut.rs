@@ -30,7 +30,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The captured state of each group, with the source from which to read it, in the order of the group numbers.
 pub(super) type Cut = Vec<(BackupSource, Captured)>;
 
-/// Captures all groups, retrying for up to [`TIMEOUT`]. The error is the reason of the last failed attempt.
+/// Captures all groups. An attempt that fails within [`TIMEOUT`] of the start is repeated. The error is the reason of the
+/// last failed attempt.
 pub(super) async fn take(node: &BackupContext) -> Result<Cut, String> {
     let until = Instant::now() + TIMEOUT;
     loop {

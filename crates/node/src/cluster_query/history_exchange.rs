@@ -34,7 +34,7 @@ pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<
     }
 }
 
-/// Completes the current records, and passes them to the other replicas before this node stops.
+/// Completes the current records, and tries for [`STOP_TIMEOUT`] to pass them to the other voters before this node stops.
 pub(crate) async fn before_stop(router: &Router) {
     let each = router.groups.replicas().map(async |replica| {
         replica.end_history();

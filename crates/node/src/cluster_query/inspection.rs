@@ -30,7 +30,7 @@ pub(crate) enum Inspection {
     },
     /// The topics, and violations of their contracts.
     Topics,
-    /// The content of `/admin/status`. Nodes query each other for it once a second.
+    /// The content of `/admin/status`. Nodes poll each other for it.
     Status,
     /// The node's recording of its recent events.
     Recording {

@@ -14,11 +14,12 @@ use super::group_queries::{GroupQuery, Replicas};
 use crate::mistakes::Named;
 use crate::routing::router::Router;
 
-/// How long an error response may be delayed by the search for a similar name.
+/// The timeout of a whole search for a similar name. An error response may be waiting for the result.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
-/// From this length on, two typos are allowed.
+/// If the longer of two names has at least this many characters, two typos are allowed.
 const LONG_NAME: usize = 10;
-/// From this length on, one typo is allowed. Among shorter names, too many would be one typo apart.
+/// If the longer of two names has fewer characters than this, no typo is allowed. Among shorter names, too many would be
+/// one typo apart.
 const SHORTEST_NAME: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
@@ -44,7 +45,8 @@ pub(crate) async fn names_in(
 }
 
 /// Finds the existing queue or topic that is most similar to `wanted`, which may be `wanted` itself. `except` is never
-/// returned. Groups that do not answer are ignored.
+/// returned. A group whose query fails quickly is left out. But one [`SEARCH_TIMEOUT`] covers all groups, so a single
+/// silent group makes the result `None`.
 pub(crate) async fn nearest(
     router: &Router,
     wanted: &Named,

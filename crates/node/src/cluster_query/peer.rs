@@ -1,7 +1,7 @@
 //! Queries another node about its state.
 //!
-//! The link between peers is tried first. A console must keep working while links are cut on purpose, so a node on
-//! the same machine is also queried at its API address.
+//! The link between peers is tried first. A console must keep working while links are cut on purpose, so a node on the same
+//! machine is also asked at its API address, if the query has an HTTP path.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::http::client::send_request;
 
 /// A node that has not responded within this time counts as unreachable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The timeout of [`query_link`]. It is longer because no client waits for these queries.
+/// The timeout of [`query_link`]. It is longer than [`RESPONSE_TIMEOUT`] because no client waits for these queries.
 const LINK_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for a recording, which has tens of thousands of events.
 const RECORDING_TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,7 +86,7 @@ impl PeerClient {
         }
     }
 
-    /// Sends a request, signed as the operator.
+    /// Sends a request, signed as the operator if this node has a cluster key.
     pub(crate) async fn send_as_operator(
         &self,
         api: &Address,

@@ -12,13 +12,15 @@ use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 
 const MAX_MESSAGES: usize = 10_000;
-/// A preview ends once its content reaches this size, since its JSON must fit into one frame between nodes.
+/// The preview of one replica ends once its content reaches this size, since its JSON must fit into one frame between
+/// nodes.
 const MAX_BYTES: usize = 5 << 20;
 
 /// Messages and their states, in the same order.
 pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
-/// The oldest messages, including all that were sent before this call. `None` if the queue does not exist.
+/// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`] from each partition. Each replica first
+/// catches up with its leader. `None` if the queue does not exist.
 pub(crate) async fn preview(
     router: &Router,
     queue: &QueueKey,

@@ -15,7 +15,8 @@ pub type Attributes = BTreeMap<String, String>;
 pub struct Setup {
     /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
     pub is_for_tests: bool,
-    /// Whether the node logs requests for queues and topics that do not exist. It always logs dropped messages.
+    /// Whether the node logs requests for queues and topics that do not exist. Dropped messages are logged in either case,
+    /// within a rate limit.
     #[serde(skip)]
     pub gives_hints: bool,
     /// The contents of the file of `--queues`.
@@ -71,7 +72,7 @@ pub struct SetupProgress {
 pub enum SetupStage {
     /// The file is being applied. The node is not healthy, and requests wait.
     File,
-    /// Init scripts are running. The node is healthy.
+    /// Init scripts are running. Health checks and requests do not wait for them.
     Scripts,
     /// Nothing is left to do.
     #[default]

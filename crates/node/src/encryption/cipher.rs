@@ -62,9 +62,10 @@ struct EncryptionKey {
 /// uses this digest for the content-based deduplication of FIFO queues and topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ComparedBy {
-    /// A keyed fingerprint, before rules version 8.
+    /// A keyed fingerprint alone, while the state machine does not compare bodies by SHA-256 yet (before rules version 8).
     Fingerprint,
-    /// Both digests, in the first minutes of rules version 8, since earlier messages have only a fingerprint.
+    /// Both digests, in the first minutes after the switch to SHA-256, since messages from before it have only a
+    /// fingerprint.
     Both,
     /// SHA-256 alone, once no message with only a fingerprint can be a duplicate.
     Sha256,

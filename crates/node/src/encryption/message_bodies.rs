@@ -1,5 +1,7 @@
 //! Encrypts the bodies of messages before they are written to the log, and decrypts them for receivers. This happens
-//! outside of the state machine, so log files, snapshots and the traffic of replication contain only encrypted bodies.
+//! outside of the state machine, so an encrypted body is never in clear in log files, snapshots or the traffic of
+//! replication. A body stays in clear if encryption is off for the node or for its queue or topic, or if the node lacks the
+//! key.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,8 +19,8 @@ use super::cipher::{Cipher, Comparable, ComparedBy};
 use super::keyring::Keyring;
 use crate::config::{BodyEncryption, NodeConfig};
 
-/// How long after the switch to rules version 8 a body may still be compared with one that has only a fingerprint (see
-/// [`ComparedBy`]): the five minutes of deduplication, and one more for messages in transit.
+/// How long new bodies still get a fingerprint after the switch to SHA-256 (see [`ComparedBy`]), so that they can be
+/// compared with bodies from before the switch: the five minutes of deduplication, and one more for messages in transit.
 const FINGERPRINT_PERIOD: Seconds = Seconds(360);
 
 /// Encrypts and decrypts bodies on this node. Clones share the keys.
@@ -27,7 +29,7 @@ pub(crate) struct Encryption {
     mode: BodyEncryption,
     keyring: Arc<Keyring>,
     cipher: Arc<Cipher>,
-    /// The queue time at which this node first encrypted a body under rules version 8 or later.
+    /// The queue time at which this node first encrypted a body after the cluster's switch from fingerprints to SHA-256.
     by_sha256_since: Arc<OnceLock<Millis>>,
 }
 
@@ -54,7 +56,8 @@ impl Encryption {
             && self.keyring.can_create_key()
     }
 
-    /// Encrypts the bodies in a command, as configured for its queue or topic.
+    /// Encrypts the bodies in a command, as configured for its queue or topic. Leaves them in clear if encryption is off on
+    /// this node, or if it does not have the cluster's master key.
     pub(crate) fn encrypt(
         &self,
         command: &mut Command,
@@ -110,7 +113,7 @@ impl Encryption {
         }
     }
 
-    /// The cluster's master key, if encryption is enabled.
+    /// The cluster's master key, if encryption is enabled and this node has that key.
     fn cluster_master_key(&self) -> Option<&MasterKey> {
         match self.mode {
             BodyEncryption::Off => None,
@@ -118,7 +121,8 @@ impl Encryption {
         }
     }
 
-    /// Decrypts the messages in a reply. If encryption is disabled, also makes a queue's description say so.
+    /// Decrypts the messages in a reply. If this node cannot encrypt, also turns off `SqsManagedSseEnabled` in a queue's
+    /// description.
     pub(crate) fn decrypt_reply(&self, reply: Reply) -> Reply {
         let mut outcome = reply?;
         match &mut outcome {

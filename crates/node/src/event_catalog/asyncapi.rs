@@ -65,7 +65,7 @@ fn id_of_queue(key: &QueueKey) -> String {
     id("queue", &key.region, &key.account, &key.name)
 }
 
-/// The id of a channel in the document. Region and account are omitted for the default account, which is all zeros.
+/// The id of a channel in the document. Region and account are omitted if the account is all zeros, as it is by default.
 fn id(kind: &str, region: &str, account: &str, name: &str) -> String {
     if account.bytes().all(|digit| digit == b'0') {
         format!("{kind}.{name}")

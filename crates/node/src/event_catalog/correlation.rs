@@ -1,4 +1,4 @@
-//! `/admin/correlations/{id}`: all CloudEvents with the same `correlationid`, across topics and queues. Each names
+//! `/admin/correlations/{id}`: the recent CloudEvents with the same `correlationid`, across topics and queues. Each names
 //! the event that caused it as its `causationid`.
 
 use std::sync::Arc;
@@ -81,7 +81,7 @@ fn merge_copies(events: Vec<Event>) -> Vec<Event> {
     merged
 }
 
-/// The events in the logs of some groups.
+/// The events with this correlation id in the recent log entries of some groups.
 pub(crate) async fn trace_in(
     node: &CatalogContext,
     replicas: Replicas,
@@ -97,7 +97,7 @@ pub(crate) async fn trace_in(
     Ok(trace)
 }
 
-/// Adds the events in the log of one group.
+/// Adds the trace's events from the last [`SEARCHED_ENTRIES`] log entries of one group.
 async fn add_events(
     node: &CatalogContext,
     group: &Group,

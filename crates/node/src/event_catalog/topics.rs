@@ -35,7 +35,7 @@ const MAX_TOPICS: usize = 500;
 #[expect(clippy::struct_field_names, reason = "the names are part of the API")]
 pub(crate) struct Topics {
     topics: Vec<Value>,
-    /// Whether there are more topics.
+    /// Whether the list was cut off after [`MAX_TOPICS`].
     more_topics: bool,
     /// Why the topics of some groups are missing.
     #[serde(skip_serializing_if = "Option::is_none")]

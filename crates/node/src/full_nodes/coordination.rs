@@ -1,8 +1,9 @@
 //! Coordinates the reaction to full disks and memory, through the leader of the cluster's own Raft group.
 //!
-//! The leader polls the status of all nodes, and decides from their free space whether to refuse sends, to stop replicating
-//! to a full follower, or to transfer its leadership (`space/decision.rs`). Followers poll the leader, and copy its
-//! decision and the memory reports of all nodes. Nothing of this goes through the log, so it works when disks are full.
+//! The leader polls the status of the nodes that respond, and decides from their free space whether to refuse sends, to
+//! stop replicating to a full follower, or to transfer its leadership (`space/decision.rs`). Followers poll the leader, and
+//! copy its decision and the memory reports of all nodes. Nothing of this goes through the log, so it works when disks are
+//! full.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use crate::space::decision::FreeSpace;
 use crate::space::disk::{CHECK_PAUSES, DiskMonitor, LeaderDecision, check_pause};
 use crate::space::memory::MemoryReports;
 
-/// A node that does not respond in time is queried again in the next round.
+/// How long a round waits for the status of a node.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The fields of a node's status that are needed here. Releases that do not report disks omit them.

@@ -25,8 +25,8 @@ use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};
 use crate::space::memory_levels::{Level, Levels, Thresholds};
 
-/// The fastest growth of the state that is assumed, about a million messages a second. The next check is scheduled before
-/// memory could reach the warning level at this rate.
+/// The fastest growth of the state that is assumed, about a million messages a second. The pause until the next check is
+/// the time in which a node could reach the warning level at this rate, within the bounds of `CHECK_PAUSES`.
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
 /// From this level on, the source queues of a refused dead-letter queue are refused too.
 const SOURCES_PERCENT: u64 = 90;
@@ -35,7 +35,7 @@ const SOURCES_PERCENT: u64 = 90;
 const RESERVES_END_PERCENT: u64 = SLOWDOWN_END_PERCENT + 1;
 /// How many of the largest queues are shown to operators.
 const NAMED_QUEUES: usize = 5;
-/// How many refused queues are reported to other nodes.
+/// The maximum number of refused queues that are reported to other nodes.
 const REPORTED_QUEUES: usize = 256;
 
 /// Checks once immediately, and returns a future that keeps checking until it is dropped.
@@ -221,8 +221,8 @@ impl Check {
         paused.collect()
     }
 
-    /// Fills `refused` and `usage` with the queues, topics and groups that take no more messages. Returns the refused
-    /// queues that this node leads in a cluster with queue groups, which other nodes must learn of.
+    /// Fills `refused` and `usage` with the queues, topics and groups that take no more messages. In a cluster with queue
+    /// groups, returns up to [`REPORTED_QUEUES`] refused queues that this node leads, for its report to the other nodes.
     fn choose(
         &self,
         groups: &[Arc<Group>],
@@ -301,7 +301,7 @@ impl Check {
     }
 
     /// Logs when memory becomes short, and when it is sufficient again. Refusals begin and end many times a second while
-    /// consumers work, so only the first is logged.
+    /// consumers work, so only the first of each shortage is logged.
     fn log(&mut self, usage: &MemoryUse) {
         let due = match (usage.refuses_sends(), usage.percent() >= WARNING_PERCENT) {
             (true, _) => Logged::Refusal,

@@ -1,7 +1,8 @@
 //! Limits the number of client connections with a semaphore, so that clients cannot use up the file descriptors.
 //!
 //! At the limit, further clients wait, and the accept loop raises a flag ([`ClientsWaiting`]). While the flag is up, open
-//! connections are closed after their next response or when they are idle, so that all clients get a turn.
+//! connections are closed after their next response or when they are idle, so that all clients get a turn. The response to
+//! a regional router's probe does not close its connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -33,7 +33,7 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 pub(crate) struct OriginCheck {
     /// Additional host names of the node (`--host-name`). Web pages from these hosts may call the node.
     host_names: Vec<String>,
-    /// Whether the node listens on a loopback address. Only then is the `Host` header checked.
+    /// Whether the node listens on a loopback address. Only then does [`Self::check_host`] reject untrusted host names.
     is_loopback_only: bool,
     /// Networks with operator access, besides this machine.
     admin_from: Vec<Subnet>,
@@ -89,7 +89,8 @@ impl OriginCheck {
         is_from_there && named.peek().is_some() && named.all(|host| self.is_trusted(host))
     }
 
-    /// Rejects requests whose host may belong to another site. Returns the `Host` header.
+    /// Rejects requests with several `Host` headers and, on a loopback address, those whose host may belong to another
+    /// site. Returns the `Host` header.
     pub(crate) fn check_host<'r>(
         &self,
         uri: &Uri,
@@ -110,7 +111,8 @@ impl OriginCheck {
         Ok(host)
     }
 
-    /// Rejects requests from pages of other sites. Clients other than browsers do not send these headers.
+    /// Rejects requests from pages of other sites. Such a page shows in `Origin` or `Sec-Fetch-Site`, which clients other
+    /// than browsers do not send. Includes [`Self::check_host`].
     pub(crate) fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), OriginError> {
         let host = self.check_host(uri, headers)?;
         let is_own_page = |origin: &str| {

@@ -1,7 +1,8 @@
 //! Reads request bodies, within limits for each request and for the whole node.
 //!
-//! Small bodies are read without accounting. Once a body exceeds [`SMALL_BYTES`], it reserves its whole length in the
-//! node's [`BodyMemory`], and reading pauses until the reservation is granted. A request that waits too long is rejected.
+//! Small bodies are read without accounting. Once a body exceeds [`SMALL_BYTES`], it reserves its whole length (or a guess,
+//! if that is unknown) in the node's [`BodyMemory`], and reading pauses until the reservation is granted. A request that
+//! waits too long is rejected.
 
 use std::pin::pin;
 use std::time::Duration;

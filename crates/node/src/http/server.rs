@@ -37,8 +37,9 @@ const ACCEPT_ERROR_PAUSE: Duration = Duration::from_millis(50);
 /// How long running requests may take to finish when the node stops.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Serves connections up to the limit until `stopping` turns true, then lets running requests finish. `answer` gets
-/// the address of the caller. Without `tls`, only plain HTTP is served. `responses` counts the bodies that `answer` returns.
+/// Serves connections up to the limit until `stopping` turns true, then gives running requests [`FINISH_TIMEOUT`] to
+/// finish. `answer` gets the address of the caller. Without `tls`, only plain HTTP is served. `responses` counts the bodies
+/// that `answer` returns.
 pub(crate) async fn serve<L, A, F, B>(
     listener: L,
     tls: Option<TlsDetector>,

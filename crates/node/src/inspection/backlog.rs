@@ -62,7 +62,7 @@ pub(crate) enum Condition {
 }
 
 impl Condition {
-    /// Whether the condition lasts until a person acts. Such queues are listed first.
+    /// Whether the condition often lasts until a person acts. Such queues are listed first.
     pub(super) fn is_urgent(self) -> bool {
         matches!(
             self,
@@ -100,7 +100,7 @@ pub(super) enum Reason {
     Delayed(u64),
     /// The messages have just arrived.
     New,
-    /// This node has not led for long enough to tell.
+    /// The messages are old, but no other reason applies, as when this node has not led for long enough to tell.
     Unknown,
 }
 

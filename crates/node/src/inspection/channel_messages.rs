@@ -1,5 +1,6 @@
 //! Shows the messages that are stuck on their way to or from a queue. A message whose destination is in another queue
-//! group, such as a dead letter or a topic's copy, waits in a *channel* until that group has accepted it.
+//! group, such as a dead letter or a topic's copy, waits in a *channel* until that group has accepted it. It is *overdue*
+//! once it has waited longer than `LONGEST_WAIT`.
 
 use zonemq_admin::messages::ChannelMessage;
 use zonemq_queue::channels::InChannel;

@@ -18,7 +18,7 @@ use crate::leader::service::LeaderService;
 pub(super) const MAX_SOURCES: usize = 10;
 /// The maximum number of dead-letter queues in other groups that one group reports.
 const MAX_QUEUES: usize = 5_000;
-/// The groups are asked at most this often, however many consoles there are.
+/// How long the answers of the groups are cached, so that open consoles share them.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Dead-letter queues, each with some of its sources.

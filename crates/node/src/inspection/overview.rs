@@ -38,7 +38,7 @@ pub(super) struct Overview {
     /// On the leader, the durable index of each node; empty elsewhere.
     durable_indexes: Vec<DurableIndex>,
     queues: Vec<QueueOverview>,
-    /// Whether there are more queues.
+    /// Whether queues may be missing, because there are more than [`MAX_QUEUES`], or a group has not answered.
     more_queues: bool,
     /// Whether fault injection is enabled.
     faults_enabled: bool,
@@ -71,7 +71,7 @@ struct QueueOverview {
     counts: Counts,
     noisy_groups: u64,
     dead_letter_queue: Option<String>,
-    /// The queues that use this one as their dead-letter queue.
+    /// The queues of this overview that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,
 }
 

@@ -25,11 +25,11 @@ use crate::leader::service::LeaderService;
 
 const DEFAULT_MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
-/// The size limit for all bodies of one response. Further messages are listed without their bodies.
+/// Once the listed messages of one partition have this size, its further messages are listed without their bodies.
 const BODIES_BYTES: usize = 2 << 20;
-/// A search stops after this many messages. The next request can continue from there.
+/// A search stops after this many messages of one partition. The next request can continue from there.
 const MAX_SEARCHED: usize = 10_000;
-/// A search also stops after it has read this many bytes.
+/// A search also stops after it has read this many bytes of one partition.
 const SEARCHED_BYTES: usize = 64 << 20;
 
 /// A search text in lower case. A message matches if its id, message group, body or attributes contain it in any case.

@@ -136,7 +136,7 @@ pub(super) async fn near_match(
     Ok(advice(&node.router, &wanted).await.unwrap_or_default())
 }
 
-/// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes.
+/// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes that answer.
 pub(super) async fn history(
     State(node): State<Arc<InspectionContext>>,
     Path(name): Path<String>,

@@ -41,12 +41,12 @@ pub(crate) struct QueueReport {
     #[serde(flatten)]
     rates: Rates,
     dead_letter_queue: Option<String>,
-    /// The queues that use this one as their dead-letter queue.
+    /// Up to [`MAX_SOURCES`] queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,
     needs_attention: bool,
     /// Why the queue needs attention.
     condition: Option<Condition>,
-    /// Why messages wait, in a few words. Empty if there are none.
+    /// Why messages wait, in a few words. Empty if none wait, or if the reason is unknown.
     reason: String,
 }
 
@@ -173,7 +173,7 @@ impl QueueReport {
         }
     }
 
-    /// The current state of one queue, with the names of locked message groups.
+    /// The current state of one queue, with details about locked message groups in its reason.
     pub(crate) async fn detailed(
         node: &InspectionContext,
         queue: &QueueKey,
@@ -211,7 +211,8 @@ fn reason(backlog: &Backlog, sources: &[QueueKey]) -> String {
     }
 }
 
-/// Which message groups of a FIFO queue are locked, and for how long.
+/// Describes the locked message groups among the first [`MAX_LOCKED`] messages of a FIFO queue: their number, the name of
+/// the first, and how long that one stays locked.
 fn locked_groups(group: &Group, queue: &QueueKey) -> Option<String> {
     let now = group.time().now();
     let (now, first) =

@@ -1,9 +1,9 @@
 //! Decides which nodes vote after a change of members. This is pure logic, so that tests can cover every case.
 //!
 //! A cluster aims for three voters, or five if it has five zones; all other nodes are learners. Current voters keep their
-//! votes if possible, and a free vote goes to the zone with the fewest voters. A change needs a majority of the current
-//! voters and a majority of the future voters to respond. It is also rejected if it would newly put a majority of the
-//! voters into at most half of the zones.
+//! votes if possible, and a free vote goes to the zone with the fewest voters. A change of voters needs a majority of the
+//! current voters and a majority of the future voters to respond. It is also rejected if it would newly put a majority of
+//! the voters into at most half of the zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,8 @@ pub(super) enum Change {
     Remove(u64),
     /// Give a node's vote to another node, so that it can be stopped.
     Drain(u64),
-    /// Like `Drain`, in a cluster with queue groups. The node need not vote here, since it may vote in other groups.
+    /// Like `Drain`, in a cluster with queue groups. The node need not vote in the cluster's own group, since it may vote
+    /// in other groups.
     DrainGroups(u64),
     /// Allow a drained node to vote again.
     Undrain(u64),

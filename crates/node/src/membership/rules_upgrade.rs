@@ -3,7 +3,8 @@
 //! All replicas must apply the log in the same way, so new behaviour of the state machine belongs to a *rules version*,
 //! which changes through the log. Each node registers the highest version that its release knows. The leader raises the
 //! version only once every replica knows it, and has done so for `raise_after`, during which a downgrade is still possible.
-//! The leader also records the initial data that a version needs: the key for secrets, the cluster id and the members.
+//! A new cluster skips that wait. The leader also records the initial data that a version needs: the key for secrets, the
+//! cluster id and the members.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -49,8 +49,9 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
     }
 }
 
-/// Replaces [`run`] in a cluster without queue groups, and ends once it has some. Reports are then sent only while this
-/// node hears no leader. The answers show whether another node does, and can relay its requests (a detour).
+/// Replaces [`run`] in a cluster without queue groups, and ends once it has some, or at once if detours are off. Reports
+/// are then sent only while this node hears no leader. The answers show whether another node does, and can relay its
+/// requests (a detour).
 pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
     let (groups, config) = (&node.groups, &node.config);
     while config.takes_detours && !groups.is_sharded() {

@@ -20,8 +20,9 @@ pub(super) struct Candidate<'m> {
     pub(super) is_ready: bool,
 }
 
-/// Returns a placement that differs little from `before`, in which each group has `voters` voters in as many zones as
-/// possible, and replicas and leaders are spread evenly. An empty list in `before` is a new group.
+/// Returns a placement that differs little from `before`, in which each group has `voters` voters (if there are enough
+/// nodes) in as many zones as possible, and replicas and leaders are spread evenly. An empty list in `before` is a new
+/// group.
 pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -> Placement {
     let mut plan = Plan {
         groups: before.clone(),
@@ -51,7 +52,8 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
 }
 
 /// The voters after the next move from `now` towards `wanted`. One voter is exchanged at a time, so the others stay a
-/// majority. Voters for which `is_urgent` holds are replaced first.
+/// majority. Voters for which `is_urgent` holds are replaced first. If voters are only to be added, or only to be removed,
+/// that is done in one move.
 pub(super) fn next_voters<'z>(
     now: &BTreeSet<u64>,
     wanted: &BTreeSet<u64>,

@@ -23,8 +23,8 @@ pub(super) struct RequestedAction<'r> {
     pub(super) topic: Option<&'r TopicKey>,
 }
 
-/// All actions that a command requires. There are none for an internal command, or if the resource does not exist, which
-/// any caller may learn.
+/// All actions that a command requires. An internal command requires none. Most actions on a queue or topic that does not
+/// exist are left out, because any caller may learn that it is missing.
 pub(super) fn requested_actions<'r>(
     state: &'r State,
     by: &'r Requester,
@@ -158,7 +158,8 @@ impl<'r> RequestedAction<'r> {
         }
     }
 
-    /// An action that concerns no existing queue or topic, such as a creation or a list. Its owner is the caller's account.
+    /// An action to which no policy of a queue or topic applies, such as a creation or a list. Its owner is the caller's
+    /// account.
     fn in_account(by: &'r Requester, action: &str, resource: String) -> RequestedAction<'r> {
         RequestedAction {
             action: action.to_owned(),

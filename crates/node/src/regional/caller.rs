@@ -147,8 +147,8 @@ pub(crate) fn is_unsigned<B>(request: &Request<B>) -> bool {
 }
 
 /// Makes a request from a router look as it did before the router, and returns the address of the original client. The
-/// header is removed, so that no error message repeats it. Returns `peer` for a request without the header, and if the node
-/// has no keys to verify it.
+/// verified header is removed, so that no error message repeats it. Returns `peer` for a request without the header. If
+/// `keys` is empty, also returns `peer`, and leaves the header in place. Even then, a readable header sets [`Routed`].
 pub(crate) fn restore<B>(
     request: &mut Request<B>,
     peer: SocketAddr,

@@ -1,5 +1,5 @@
-//! The health checks of a regional router. One task for each node probes it ten times a second. The [`Monitor`] ranks the
-//! nodes by the results, learns the cluster's members from them, and publishes where requests go as a [`Choice`].
+//! The health checks of a regional router. One task for each node probes it up to ten times a second. The [`Monitor`] ranks
+//! the nodes by the results, learns the cluster's members from them, and publishes where requests go as a [`Choice`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};

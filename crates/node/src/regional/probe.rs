@@ -112,9 +112,9 @@ async fn report(
     ([(FREE_CONNECTIONS, "")], Json(report))
 }
 
-/// Issues a certificate for a router, with the names in the query. Two kinds of names are added: the router's IP address as
-/// this node sees it, which a router that listens on all addresses does not know, and the host names of all members, since
-/// the router may run on one of their machines.
+/// Issues a certificate for a router, with the names in the query. Besides this node's own names, two kinds are added: the
+/// router's IP address as this node sees it, which a router that listens on all addresses does not know, and the host names
+/// of the members in this node's configuration at its start, since the router may run on one of their machines.
 async fn certificate(
     State(node): State<Arc<SecretsContext>>,
     routed: Option<Extension<Routed>>,

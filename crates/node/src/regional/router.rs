@@ -57,7 +57,7 @@ use crate::tls::certificate::ShownCertificate;
 
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
 const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
-/// After the start, requests wait this long for the nodes to answer their probes.
+/// After the start, requests wait up to this long for the first node to answer its probe.
 const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);
 const RESUME_PAUSE: Duration = Duration::from_millis(20);
 /// How long a receive whose lease has ended still waits for a reply that may be on its way.
@@ -169,7 +169,7 @@ impl RegionalRouter {
         self.address
     }
 
-    /// Lets running requests finish, and stops.
+    /// Gives running requests a few seconds to finish, and stops.
     pub async fn shutdown(self) {
         self.stop.send_replace(true);
         self.serving.join_all().await;
@@ -264,8 +264,8 @@ impl Forwarder {
         })
     }
 
-    /// Sends the request to the first node that accepts a connection, and resumes a receive elsewhere if that node fails.
-    /// The error is a message for the client.
+    /// Sends the request to the first node that accepts a connection, and tries to resume a receive elsewhere if that node
+    /// fails. The error is a message for the client.
     async fn forward(
         &self,
         address: SocketAddr,

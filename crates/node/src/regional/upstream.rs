@@ -35,7 +35,7 @@ pub(super) struct Upstream {
     probed: Mutex<Probed>,
 }
 
-/// The results of the last probe that the router needs for its requests to a node.
+/// The results of the last successful probe that the router needs for its requests to a node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Probed {
     /// The index of the router's key that the node has accepted.

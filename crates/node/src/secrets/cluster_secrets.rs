@@ -44,7 +44,7 @@ pub(crate) async fn secret(
     }
 }
 
-/// Creates the key that encrypts secrets, if there is none.
+/// Tries to create the key that encrypts secrets, if there is none. After a failure, the keyring stays locked.
 pub(crate) async fn ensure_key(node: &SecretsContext) {
     if node.keyring.is_unlocked() {
         return;

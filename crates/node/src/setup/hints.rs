@@ -1,5 +1,5 @@
-//! Writes the [mistakes](crate::mistakes) of clients to the log, each with a similar name that may have been meant. The
-//! search for that name runs in this background task, so no request waits for it.
+//! Writes the [mistakes](crate::mistakes) of clients to the log, with a similar name that may have been meant, if there is
+//! one. The search for that name runs in this background task, so no request waits for it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::routing::router::Router;
 /// If a client creates a queue within this time after failing to find it, the name was not misspelt.
 const TIME_TO_CREATE: Duration = Duration::from_millis(500);
 
-/// The hint about a failed `GetQueueUrl`, held back for [`TIME_TO_CREATE`]. It is logged when this value is dropped, which
-/// also happens if the node stops first.
+/// The hint about a failed `GetQueueUrl`, held back for [`TIME_TO_CREATE`]. It is logged when this value is dropped, unless
+/// the client has created the queue or the rate limit is reached. The value is also dropped if the node stops first.
 struct HeldLine<'a> {
     until: Instant,
     queue: Named,

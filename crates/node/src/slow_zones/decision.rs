@@ -4,10 +4,10 @@
 //! voter is estimated: the time after which a majority would have synced its entry, from measured round trips and syncs.
 //! The leader's real commit time is of no use, because it includes the load, which would follow the leadership.
 //!
-//! Measurements are ranges over the recent periods. To avoid flapping, the leader's best period is compared with a
-//! candidate's worst. The leader hands over if its time is at least twice the candidate's, plus 5 ms, plus four times the
-//! delay of its own timers. For example, if a candidate needs at most 8 ms and timers are 1 ms late, the leader must need
-//! at least 25 ms.
+//! Measurements are ranges over the recent periods, which together form the *window*. To avoid flapping, the leader's best
+//! period is compared with a candidate's worst. The leader hands over if its time is at least twice the candidate's, plus 5
+//! ms, plus four times the delay of its own timers. For example, if a candidate needs at most 8 ms and timers are 1 ms
+//! late, the leader must need at least 25 ms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

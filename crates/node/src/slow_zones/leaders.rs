@@ -164,8 +164,9 @@ impl SlowZonesContext {
         }
     }
 
-    /// Whether this leader may hand a queue group to the node that the placement wants. The result is false until that node
-    /// has reported its latencies, so the caller must ask again. If that node is far away or was slow before, its estimated
+    /// Whether this leader may hand a queue group to the node that the placement wants. That is allowed if the detection of
+    /// slow zones is off, or if that node's release measures nothing. Otherwise the result is false until that node has
+    /// reported its latencies, so the caller must ask again. If that node is far away or was slow before, its estimated
     /// commit time must also be close to this leader's.
     pub(crate) fn may_return(self: &Arc<Self>, group: &Group, wanted: u64) -> bool {
         if !self.is_on() || is_injected(Bug::ReturnsToSlowZone) {

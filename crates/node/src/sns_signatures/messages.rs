@@ -39,7 +39,8 @@ impl Signer {
         self.sign(&notification.topic, text).await
     }
 
-    /// Signs a text with the topic's signature version; `None` if the cluster has no key.
+    /// Signs a text with the topic's signature version; `None` if signing is off, the key is not available, or signing
+    /// fails.
     pub(crate) async fn sign(&self, topic: &TopicKey, text: String) -> Option<Signature> {
         let key = self.signing_key().await?;
         let version = self.signature_version(topic).await;
@@ -65,6 +66,7 @@ impl Signer {
     }
 
     /// The topic's signature version. A node without a replica of the topic asks its leader, and caches the answer briefly.
+    /// If the leader does not answer, the default version is used.
     async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
         if let Some(replica) = self.node.groups.route_to_topic(topic).local_service() {
             return replica.group.read(|state| {

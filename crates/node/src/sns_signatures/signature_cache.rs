@@ -1,4 +1,5 @@
-//! A first-in, first-out cache of recent signatures, so that a message with several receivers is signed only once.
+//! A first-in, first-out cache of recent signatures, so that a message with several receivers is usually signed only once
+//! on each node.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

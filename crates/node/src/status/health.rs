@@ -27,8 +27,8 @@ pub(crate) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. Full disks or memory, and groups that
-/// do not serve, are listed in both cases.
+/// `GET /health`: 200 if this node can serve requests, otherwise 503 with the reason. In both cases, the response lists
+/// full disks or memory and, if a diagnosis is ready in time, the groups that do not serve.
 pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     let disk_monitor = &node.disk_monitor;
     let group = node.groups.cluster().status();

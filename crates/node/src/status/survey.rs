@@ -41,7 +41,7 @@ pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
     statuses
 }
 
-/// Keeps the latest diagnosis current, until the node stops.
+/// Renews the latest diagnosis while somebody keeps asking for it. Runs until the node stops.
 pub(crate) async fn run(node: Arc<StatusContext>) {
     loop {
         node.diagnosis.until_wanted().await;

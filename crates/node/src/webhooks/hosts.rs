@@ -82,7 +82,7 @@ impl Hosts {
         })
     }
 
-    /// Closes idle connections, and removes hosts without subscriptions.
+    /// Closes the connections that have been idle too long, and removes hosts without subscriptions.
     pub(super) fn clean_up(&self) {
         self.by_origin.lock().retain(|_, host| {
             let host = host.upgrade();

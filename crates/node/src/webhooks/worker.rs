@@ -1,6 +1,6 @@
 //! Serves the subscription of one HTTP endpoint: requests its confirmation, then receives messages from its queue, posts
-//! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in
-//! transit is delivered again.
+//! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in transit
+//! may be delivered again.
 
 mod links;
 mod undeliverable;
@@ -82,9 +82,10 @@ struct Refusal {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RefusalKind {
-    /// The server is overloaded or does not respond. The message is retried, and the concurrency limit is reduced.
+    /// The server is overloaded or does not respond. The message may be retried, and the concurrency limit may fall.
     Overloaded,
-    /// A temporary failure. The message is retried.
+    /// A temporary failure. The message is retried if the delivery policy allows it, and it is not overdue (see
+    /// `failures.rs`).
     Temporary,
     /// The server rejects the message permanently.
     Permanent,
@@ -291,7 +292,7 @@ impl Worker {
         match self.execute(receive).await? {
             Some(Outcome::Notified(messages)) => Ok(messages.into_iter().zip(permits).collect()),
             Some(_) => Ok(Vec::new()),
-            // The queue was deleted with its subscription.
+            // The receive was rejected, for example because the queue was deleted with its subscription.
             None => {
                 sleep(PAUSE).await;
                 Ok(Vec::new())

@@ -216,7 +216,8 @@ impl Ledger {
         true
     }
 
-    /// Decides whether the last entry of a batch fails, and records that. It does unless the batch is spared.
+    /// Decides whether the last entry of a batch fails, and records that. It does unless the batch is spared (see
+    /// [`SPARED_BATCHES`]), or a limit of the ledger is reached.
     pub(crate) fn fail_last_entry(&mut self, request: &Request) -> bool {
         let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) else {
             return false;

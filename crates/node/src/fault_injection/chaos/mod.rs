@@ -1,8 +1,9 @@
 //! Chaos: does what SQS and SNS are allowed to do but rarely do, to show which wrong assumptions a client makes.
 //!
 //! Chaos changes commands and replies in front of the router (`api/chaos.rs`), so it covers both wire protocols, and the
-//! replicated state knows nothing of it. A queue or topic has at most one behaviour at a time. The only state is the
-//! `ledger` in this node's memory. So each node of a cluster may cause a one-time fault once, which AWS may do as well.
+//! replicated state knows nothing of it. A queue or topic has at most one behaviour at a time. Past faults are recorded
+//! only in the `ledger`, in this node's memory. So each node of a cluster may cause a one-time fault once, which AWS may do
+//! as well.
 
 pub(crate) mod ledger;
 

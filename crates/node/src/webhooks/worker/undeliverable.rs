@@ -1,4 +1,5 @@
-//! Messages that an endpoint will not get: they go to the dead-letter queue of its subscription, or are dropped.
+//! *Gives up* the messages that an endpoint will not get: they go to the dead-letter queue of its subscription, or are
+//! dropped.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -38,7 +39,8 @@ impl Worker {
 
     /// Gives up the messages of a dead endpoint that are older than an hour, without posting them. If an endpoint hangs,
     /// its attempts time out far more slowly than messages arrive, so the queue would grow without this. Stops after an
-    /// error or after [`RESPONSE_TIMEOUT`], and leaves the rest for later: the endpoint may have been repaired by then.
+    /// error or after [`RESPONSE_TIMEOUT`], and leaves the remaining ones for a later call: the endpoint may have been
+    /// repaired by then.
     pub(super) async fn give_up_overdue(&self) {
         let began = Instant::now();
         while began.elapsed() < RESPONSE_TIMEOUT && self.give_up_next().await == Some(true) {}
@@ -108,8 +110,9 @@ impl Worker {
         self.give_up(content, body, settings).await.ok()
     }
 
-    /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. `body` is what the
-    /// endpoint would have got. Returns whether the message can be deleted.
+    /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. The message is
+    /// dropped instead if there is no such queue, or if it is too long for that queue. `body` is what the endpoint would
+    /// have got. Returns whether the message can be deleted.
     async fn give_up(
         &self,
         content: Content,
