@@ -95,7 +95,9 @@ pub(crate) struct Channels {
     copies: Counts<QueueKey>,
     /// The number of messages for each message group of a FIFO queue, in each channel.
     ordered: ByMessageGroup,
-    /// The part of `ordered` that came from other groups, and that this group forwards as a home, as under rules 12.
+    /// The part of `ordered` whose topic or source queue has its home in another group. At the home of a spread FIFO
+    /// queue, these are the messages that it *forwards*: it has taken them from their origin, and delivers them to their
+    /// owners itself (see `routes.rs`).
     forwarded: ByMessageGroup,
     /// The number of items that are messages.
     messages: u64,
@@ -155,7 +157,7 @@ impl Incoming {
 }
 
 impl Channels {
-    /// The home of a queue, unless that is this group.
+    /// The home of a queue. `None` if that is this group, and for an outbox.
     pub(crate) fn other_group_of(&self, queue: &QueueKey) -> Option<GroupId> {
         let group = self.directory.group_of_queue(queue);
         // Messages for an HTTP endpoint wait in the group of their topic.

@@ -85,10 +85,10 @@ pub struct Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Command {
-    /// Creates a queue. Succeeds if a queue of this name exists with the same attributes.
+    /// Creates a queue. Also succeeds if a queue of this name exists and has the given attributes.
     CreateQueue {
         queue: QueueKey,
-        /// Attributes that differ from the defaults.
+        /// The attributes that the client has set. The others get their defaults.
         attributes: Box<AttributeChanges>,
         tags: Tags,
         /// Whether the name of a deleted queue stays reserved for 60 seconds.
@@ -221,8 +221,8 @@ pub enum Command {
     AccessKey(Box<AccessKeyCommand>),
     /// A command about the nodes of the cluster. Since rules 7.
     Member(Box<MemberCommand>),
-    /// Moves single messages of a dead-letter queue back to their source queues. Messages that are hidden or gone, or
-    /// whose source queue is gone, stay as they are. Since rules 8.
+    /// Moves single messages of a dead-letter queue back to their source queues. A message is skipped if it is hidden or
+    /// gone, has no existing source queue, or needs a channel that is full. Since rules 8.
     ReturnDeadLetters {
         queue: QueueKey,
         /// Up to 100 messages. The id must match as well as the key, since a later queue of the same name uses the keys
@@ -384,7 +384,7 @@ impl Command {
         }
     }
 
-    /// Whether the command can change the state, so that it must not be executed twice.
+    /// Whether the command can change the state, apart from maintenance that is due, such as dropping expired messages.
     pub fn changes_state(&self) -> bool {
         match self {
             Command::GetQueueUrl { .. }

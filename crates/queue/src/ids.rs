@@ -157,11 +157,12 @@ impl GroupId {
     pub const CLUSTER: GroupId = GroupId(0);
 }
 
-/// A message move task. Ids are assigned in the order in which tasks are started.
+/// A message move task. The low bits count the tasks that its Raft group has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MoveTaskId(pub u64);
 
-/// The key of a message within its queue. Keys grow in the order of arrival, and a queue never uses one twice.
+/// The key of a message within its queue. Within a partition, keys grow in the order of arrival, and no two messages get
+/// the same one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageKey(pub u64);
 

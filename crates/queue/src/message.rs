@@ -73,8 +73,8 @@ impl Content {
         to_hex(&stored_digest.unwrap_or_else(|| sha256(&self.body)))
     }
 
-    /// The deduplication id that this encrypted body had before rules 8. `None` unless the header carries both ids, which
-    /// it does while messages may still be remembered under the old one.
+    /// The keyed fingerprint of this encrypted body, which was its deduplication id before rules 8. `None` unless the
+    /// header carries both ids, which it does while messages may still be remembered under the old one.
     pub(crate) fn earlier_body_hash(&self) -> Option<String> {
         match EncryptedBody::read(&self.body)?.header.digests {
             BodyDigests::V1 { .. } => None,
@@ -154,7 +154,8 @@ pub struct SentMessage {
 /// A received message, with its content or with the location of the content in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceivedMessage<C = Content> {
-    /// The message id that was returned to the sender.
+    /// The id of the message in this queue. It is the id that the sender got, unless the message came from a topic or was
+    /// moved out of a dead-letter queue.
     pub id: MessageId,
     /// Identifies this delivery when the message is deleted or its visibility timeout changed.
     pub receipt_handle: ReceiptHandle,

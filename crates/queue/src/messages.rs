@@ -232,7 +232,8 @@ impl Messages {
         self.in_flight.len() >= limit(Limit::MessagesInFlight, IN_FLIGHT_LIMIT)
     }
 
-    /// Whether a receive would return a message, not counting maintenance that is due.
+    /// Whether a receive would find a message, to return it or to make it a dead letter. Maintenance that is due is not
+    /// taken into account.
     pub(crate) fn can_receive(&self) -> bool {
         let has_some = match &self.order {
             Order::Standard(order) => order.visible() > 0,
@@ -241,7 +242,8 @@ impl Messages {
         has_some && !self.is_at_in_flight_limit()
     }
 
-    /// Whether [`Messages::advance`] has delays or timeouts to end or convert, or expired messages to drop.
+    /// Whether [`Messages::advance`] has work: delays or timeouts to end, expired messages to drop, or fixed delays in a
+    /// FIFO queue to replace by the delay of the queue.
     pub(crate) fn is_behind(
         &self,
         now: Millis,

@@ -366,8 +366,8 @@ impl State {
         Outcome::Done
     }
 
-    /// Switches to the next rules version. If it evaluates access policies differently, the existing policies are
-    /// recorded as [legacy policies](crate::cluster::legacy_policies).
+    /// Switches to the rules version `to`, if that is the next step. If the new version evaluates access policies
+    /// differently, the existing policies are recorded as [legacy policies](crate::cluster::legacy_policies).
     pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
@@ -418,7 +418,7 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
     taken
 }
 
-/// Whether a retry must get this reply instead of being executed again. An empty receive changed nothing, and its
+/// Whether a retry must get this reply instead of being executed again. An empty receive has handed out nothing, and its
 /// retry may find a message. Channels recognize repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentLocation>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());

@@ -44,10 +44,11 @@ const MAX_TOPICS: usize = 100_000;
 /// The maximum number of subscriptions of one topic. A publish reaches all of them in one step, which delays heartbeats.
 const MAX_SUBSCRIPTIONS: u64 = 1_000;
 /// The maximum number of HTTP endpoints of all topics in one Raft group, since its leader connects to each of them.
+/// Subscribed e-mail addresses count as well.
 const MAX_HTTP_ENDPOINTS: usize = 1_000;
 /// How long a token can confirm or restore a subscription: two days, as in AWS.
 const TOKEN_LIFETIME: Seconds = Seconds(172_800);
-/// The maximum size of an access policy, in bytes.
+/// The maximum size to which AddPermission lets an access policy grow, in bytes.
 const POLICY_BYTES: usize = 30_720;
 /// The maximum number of tags of a topic, as in AWS.
 const TAG_LIMIT: usize = 50;

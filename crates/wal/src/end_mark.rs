@@ -42,9 +42,10 @@ pub(crate) struct EndMark {
     /// All segments that must exist, in order.
     pub(crate) segments: Vec<SegmentId>,
     pub(crate) groups: BTreeMap<GroupId, MarkedGroup>,
-    /// Segments that have lost writes which no mark covered, until [`crate::Wal::clear_unknown_loss`].
+    /// Segments that have lost writes which no mark covered, until [`crate::Wal::clear_unknown_loss`] is called or the
+    /// intact file is put back.
     pub(crate) unknown_losses: Vec<MarkedSegment>,
-    /// The segment and offset of each damaged place that was reported when the log was opened.
+    /// The segment and offset of up to 256 damaged places that were reported when the log was opened.
     pub(crate) known_damage: Vec<(SegmentId, u64)>,
 }
 

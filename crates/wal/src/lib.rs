@@ -235,7 +235,7 @@ impl Wal {
     }
 
     /// Clears the unknown loss, once each group has durably recorded that it may have lost data. Until then, the loss is
-    /// reported each time the log is opened.
+    /// reported each time the log is opened. If the disk is full, this succeeds although the change is not durable yet.
     pub async fn clear_unknown_loss(&self) -> Result<(), WalFailed> {
         let (done, cleared) = oneshot::channel();
         let done = Box::new(|result| drop(done.send(result)));
@@ -244,8 +244,8 @@ impl Wal {
         cleared.await.unwrap_or(Err(WalFailed::Closed))
     }
 
-    /// Copies the directory of the log into a folder, durably. Full segments become hard links if the file system has
-    /// those. Appends wait meanwhile.
+    /// Copies the segments and the end mark, durably, into a subdirectory of `folder` that is named like the log's
+    /// directory. Full segments become hard links if the file system has those. Appends wait meanwhile.
     pub async fn copy_into(&self, folder: &Path) -> Result<(), DiskError> {
         let (done, copied) = oneshot::channel();
         let request = CopyRequest {
@@ -259,7 +259,7 @@ impl Wal {
     }
 
     /// Reads durable entries of a group in the range `from..until`. It stops before their payloads exceed `limit_bytes`,
-    /// but returns at least one.
+    /// but not before the first entry. Fails if an entry that it reaches is missing or damaged.
     pub async fn read_entries(
         &self,
         group: GroupId,
@@ -295,7 +295,8 @@ impl Wal {
         parts.await.map_err(|_| ReadError::Closed)
     }
 
-    /// Reads a part if it is in the page cache. Never blocks.
+    /// Reads a part without waiting for the disk. `None` if it is not in the page cache, its segment is not open, or it
+    /// is a retained part.
     pub fn read_cached(&self, group: GroupId, location: PartLocation) -> Option<Bytes> {
         self.index.read_cached(group, location)
     }
@@ -329,7 +330,8 @@ impl Wal {
         self.index.sealed(group)
     }
 
-    /// Sets the live data of a group. Segments whose entries are all purged and that have no live data are removed.
+    /// Sets the live data of a group. A full segment is removed once, for every group in it, its entries are purged and a
+    /// report shows no live data there. A damaged segment is kept while the damage awaits repair.
     pub fn retire(&self, group: GroupId, live: LiveData) {
         // A log that has failed or was closed removes nothing.
         let _ = self.messages.send(Message::Live { group, live });
@@ -364,8 +366,8 @@ impl Wal {
         self.stats.clone()
     }
 
-    /// Checks that the files of the log still exist. If they were removed or replaced, the log fails with the returned
-    /// error: records that are written now would be lost.
+    /// Checks that the file of the current segment still exists. If it was removed or replaced, the log fails with the
+    /// returned error: records that are written now would be lost.
     pub async fn check_files(&self) -> Option<WalFailed> {
         let path = self.index.missing().await?;
         // If the writer has ended, the log takes no records anyway.
@@ -373,7 +375,8 @@ impl Wal {
         Some(WalFailed::Removed(path))
     }
 
-    /// Writes everything that was appended before, and closes the files. Later appends on clones fail.
+    /// Writes everything that was appended before, unless the log has failed, and closes the files. Later appends on
+    /// clones fail.
     pub async fn close(self) {
         let (done, closed) = oneshot::channel();
         if self.messages.send(Message::Close { done }).is_ok() {

@@ -9,9 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The location and the limits of a log.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The directory for the segments and nothing else. Created if it is missing.
+    /// The directory for the files of the log and nothing else. Created if it is missing.
     pub directory: PathBuf,
-    /// The size of a segment. Segments are preallocated, and space is freed in this unit.
+    /// The size of a segment, unless a single batch needs a larger one. Segments are preallocated, and space is freed in
+    /// this unit.
     pub segment_bytes: u64,
     /// The maximum number of full segments that are kept open for readers, at least one. Others are opened when they are
     /// read.
@@ -23,9 +24,10 @@ pub struct Options {
 /// When the end mark is written. If a disk loses a write that the mark does not cover yet, that looks like a torn write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Marking {
-    /// Within 100 ms after each write, if a sync takes less than 50 ms.
+    /// Within 100 ms after each write, if a sync takes less than 50 ms and the disk has room for the mark.
     Background,
-    /// Before each write is acknowledged, which takes a second sync.
+    /// Before each write is acknowledged, which takes a second sync. If the disk has no room for the mark, the write is
+    /// acknowledged without it.
     EachWrite,
 }
 

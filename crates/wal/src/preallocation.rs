@@ -73,7 +73,7 @@ struct Preparation<F> {
 /// What to do if the disk is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OnFullDisk {
-    /// Try again. The log continues in the current segment.
+    /// Try again until there is space. Meanwhile, the log can fill what is left of the current segment.
     Wait,
     /// Return the error, because there is no log yet.
     Fail,
@@ -138,7 +138,7 @@ impl<W: World> Preallocator<W> {
         })
     }
 
-    /// Waits until all work is done, so that nothing changes in the directory afterwards.
+    /// Waits until the background thread has ended, so that nothing changes in the directory afterwards.
     pub(crate) async fn close(self) {
         drop(self.jobs);
         // No value is ever sent: the error means that the thread has ended.

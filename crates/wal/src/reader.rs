@@ -238,7 +238,7 @@ pub(crate) async fn read_parts<D: Disk>(
     parts
 }
 
-/// Reads a part of an entry if its segment is open and the data is in the page cache.
+/// Reads a part of an entry if its segment is open and the data is in the page cache. Retained parts are not read.
 pub(crate) fn read_cached<D: Disk>(
     shared: &SharedIndex<D>,
     group: GroupId,

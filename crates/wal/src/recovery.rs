@@ -58,7 +58,7 @@ pub(crate) struct Position<F> {
     /// The offset at which the last batch of the previous segment ends.
     pub(crate) previous_end: u64,
     pub(crate) entry_index: EntryIndex,
-    /// Encoded summaries for the segments that lacked one. The writer stores them.
+    /// Encoded summaries for the undamaged full segments that lacked one. The writer stores them.
     pub(crate) summaries: Vec<(SegmentId, Vec<u8>)>,
     /// The sequence number of the latest end mark; 0 if there is none.
     pub(crate) mark_sequence: u64,
@@ -141,7 +141,8 @@ pub(crate) async fn recover<W: World>(
     Ok((recovered, position))
 }
 
-/// The message that is logged for each damaged write when a log is opened.
+/// The message that is logged for a damaged write when a log is opened. Damage that was reported before is logged again
+/// only while the log lacks data.
 pub const DAMAGE_FOUND: &str = "a write that was durable is damaged";
 
 fn log_damage(directory: &Path, recovered: &Recovered) {
@@ -291,8 +292,8 @@ impl<W: World> Recovery<'_, W> {
         Ok(())
     }
 
-    /// Replays the last segment, which will be continued. If no end mark states its length, that should be
-    /// `usual_length`.
+    /// Replays the last segment, and makes it the current one. Its file is expected to have `usual_length` bytes, unless
+    /// an end mark states its length.
     async fn replay_last(
         &mut self,
         segment: &SegmentStart,
@@ -393,8 +394,8 @@ impl<W: World> Recovery<'_, W> {
         }
     }
 
-    /// Makes the recovered data durable, and fills the rest with zeros, so that nothing of a torn write can be taken
-    /// for a part of a later one. The last batch is written again, because a sync alone does nothing after a failed
+    /// Makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can be
+    /// taken for a part of a later one. The last batch is written again, because a sync alone does nothing after a failed
     /// sync. The directory is synced as well, since that may have failed for a new segment.
     async fn make_durable(
         &self,
@@ -410,8 +411,9 @@ impl<W: World> Recovery<'_, W> {
         self.world.disk().sync_dir(self.files.directory).await
     }
 
-    /// Removes retired segments. A crash may have happened between the record that retires a segment and the removal of
-    /// its file.
+    /// Removes retired segments from the index and, unless the recovery is read-only, from the disk. Fails if a segment
+    /// is missing that was not retired. A crash may have happened between the record that retires a segment and the
+    /// removal of its file.
     async fn remove_retired_segments(&mut self) -> Result<(), OpenError> {
         let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
         if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {

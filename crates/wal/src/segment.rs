@@ -13,7 +13,7 @@ use zonemq_world::Random;
 use crate::record::Seed;
 use crate::write_batch::{self, Condition, Tail, WriteBatch};
 
-/// Numbers the segments from 1 in the order in which they are written.
+/// Numbers the segments from 1 in the order in which they are written. A number is skipped after a truncated segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SegmentId(pub u64);
 

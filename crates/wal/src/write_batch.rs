@@ -160,8 +160,8 @@ impl Tail {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
     Intact,
-    /// Exactly one record is unreadable, and the rest shows what is missing: small records have a second copy, and the
-    /// head names the last entries.
+    /// Exactly one record is unreadable, and the rest of the batch shows what is missing: small records have a second
+    /// copy, and the head names the last entries.
     OneRecordLost,
     /// Anything may be missing, including further batches.
     RecordsLost,

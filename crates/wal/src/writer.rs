@@ -426,8 +426,8 @@ impl<W: World> Writer<W> {
         }
     }
 
-    /// Removes segments without live data. A record that retires them is made durable first, because otherwise recovery
-    /// would take a missing segment for damage.
+    /// Removes segments without live data, except damaged ones that await repair. A record that retires them is made
+    /// durable first, because otherwise recovery would take a missing segment for damage.
     async fn retire_garbage(&mut self) -> Result<(), DiskError> {
         let mark = self.marker.read(Clone::clone);
         let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);

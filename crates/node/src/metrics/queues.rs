@@ -1,9 +1,9 @@
 //! Metrics of queues: their content as applied on this node, and the messages that passed through them.
 //!
 //! A cluster can have too many queues to give each its own series. Queues that hold messages, and those that the request
-//! names, always get them, up to 20,000 queues or about 25 MB of text. Other queues get them only if they are among the
-//! busiest that fit into [`MAX_SERIES_BYTES`]. The rest is summed up as `other_queues`, so each queue is counted exactly
-//! once.
+//! names, get them, up to a limit of 20,000 queues, which is about 25 MB of text. Other queues get them only if they are
+//! among the busiest that fit into [`MAX_SERIES_BYTES`]. The queues without series are summed up as `other_queues`, so
+//! each queue is counted exactly once.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -91,7 +91,8 @@ impl Queue {
 }
 
 impl Snapshot {
-    /// Selects the queues that are named or hold messages, and the busiest ones whose series fit into `max_bytes`.
+    /// Selects the queues that are named or hold messages, and the busiest ones whose series fit into `max_bytes`, but at
+    /// most [`MAX_QUEUES`] in total.
     fn of(mut all: Vec<Queue>, named: &NamedQueues, max_bytes: usize, moved: Counts) -> Snapshot {
         let mut others = Others::default();
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
@@ -132,7 +133,8 @@ impl QueueMetrics {
         metrics
     }
 
-    /// Reads the current values of all queues. The named ones have their own series before others.
+    /// Reads the current values of all queues. The `named` queues get their own series even if they are idle, within
+    /// [`MAX_QUEUES`].
     pub(super) fn read(&self, groups: &Groups, named: &NamedQueues) {
         let all = read_all_queues(&groups.with_queues())
             .into_iter()

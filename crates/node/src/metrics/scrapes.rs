@@ -1,6 +1,7 @@
-//! Limits the cost of `/metrics`. The text is rendered outside of the threads that serve requests, one at a time, and
-//! at most once a second if it is long. Concurrent callers that name the same queues share the next text, so that each
-//! gets current values, and frequent requests cost nothing extra.
+//! Limits the cost of `/metrics`. The text is rendered outside of the threads that serve requests, for one caller at a
+//! time, and at most once a second if it is long. A caller reuses the latest text if that names the same queues and was
+//! begun after the caller arrived. So each caller gets current values, and concurrent callers usually share one
+//! rendering.
 
 use std::time::Duration;
 

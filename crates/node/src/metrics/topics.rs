@@ -1,5 +1,5 @@
-//! Metrics of topics and their subscriptions. As with queues, only the busiest have their own series, within a limit in bytes.
-//! A subscription is named by its id, because the URL of an endpoint can contain a password.
+//! Metrics of topics and their subscriptions. Their series have a size limit, so those of the least busy topics may be
+//! left out. A subscription is named by its id, because the URL of an endpoint can contain a password.
 
 use std::cmp::Reverse;
 

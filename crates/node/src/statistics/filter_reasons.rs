@@ -24,7 +24,8 @@ pub(super) struct FilterReasons {
 }
 
 impl FilterReasons {
-    /// Explains why `filter` rejects a message. Returns `None` if this second's budget is spent, or the table is full.
+    /// Explains why `filter` rejects a message. Returns `None` if this second's budget is spent, or if the explanation is
+    /// new and [`MAX_REASONS`] are kept already.
     pub(super) fn explain(
         &mut self,
         now: Millis,

@@ -65,7 +65,7 @@ impl Counters {
 /// The numbers of messages that passed through a queue while this node led, since its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
-    /// Acknowledged sends.
+    /// Acknowledged sends and copies from topics, including duplicates that a FIFO queue has dropped.
     pub(crate) sent: u64,
     /// Deliveries. Repeated ones count again.
     pub(crate) received: u64,
@@ -174,7 +174,8 @@ impl MessageCounters {
         }
     }
 
-    /// Counts messages that queues got from topics, and records those that were moved.
+    /// Counts the copies from topics and the dropped duplicates among the events of a log entry, and records publishes,
+    /// copies and moves in the history of messages.
     pub(crate) fn count_applied(&self, events: &[Event], now: Millis) {
         for event in events {
             match event {
@@ -235,7 +236,7 @@ impl MessageCounters {
         Some(Arc::clone(counters))
     }
 
-    /// When somebody asked this queue for messages last, as far as this node knows.
+    /// When a receiver last asked this queue for messages, as far as this node knows.
     pub(crate) fn last_receive(&self, queue: &QueueKey) -> Option<Millis> {
         let queues = self.queues.read();
         let last = queues.get(queue)?.last_receive.load(Ordering::Relaxed);

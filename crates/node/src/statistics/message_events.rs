@@ -1,7 +1,7 @@
 //! The recent events of single messages, as the leader saw them, for `zonemq trace` and the console.
 //!
-//! The events are kept in a ring buffer in memory for up to an hour, and for less under load. Each node has only the events
-//! of the time in which it led, so the history of a message is complete only with those of all nodes.
+//! The events are kept in a ring buffer in memory for about an hour, and for less under load. Each node has only the
+//! events of the time in which it led, so the history of a message is complete only with those of all nodes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use zonemq_queue::topics::report::{CopyResult, DeliveryReport, Rejection};
 
 use super::filter_reasons::FilterReasons;
 
-/// How long an event is kept at most.
+/// The age after which an event is dropped, even if the buffer has room.
 const RETENTION_MILLIS: u64 = 3_600_000;
 /// The capacity of the buffer. An event takes 64 bytes, so this is 16 MB.
 const MAX_EVENTS: usize = 250_000;
@@ -185,7 +185,8 @@ impl MessageEvents {
         MessageHistory { events, since }
     }
 
-    /// Reads all events in order. Returns the time before which none are known.
+    /// Reads the events in order, without those that are dropped before the search reaches them. Returns the time before
+    /// which none are known.
     pub(crate) fn for_each(&self, mut read: impl FnMut(&MessageEvent)) -> Option<Millis> {
         let mut next = 0;
         loop {

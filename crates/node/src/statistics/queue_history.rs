@@ -28,7 +28,7 @@ use super::queue_samples::{STEP_MILLIS, Standing};
 pub(crate) const STEP: Duration = Duration::from_millis(STEP_MILLIS);
 /// The number of records that are kept: an hour.
 const MAX_RECORDS: u32 = 720;
-/// The maximum number of points in a history. Each takes 36 bytes, so this is 18 MiB.
+/// The number of points above which steps are merged or dropped. Each takes 36 bytes, so this is 18 MiB.
 const MAX_POINTS: usize = 1 << 19;
 /// The number of recent steps that are never merged. Rates and short periods need the last minute in full detail.
 const UNMERGED_STEPS: usize = 12;
@@ -65,7 +65,7 @@ struct Histories {
     copies: Copies,
     /// The Raft terms that the replica has seen since its last record.
     standing: Standing,
-    /// Since when this node has been the leader.
+    /// Since when this node has been the leader; `None` if it does not lead.
     leads_since: Option<Millis>,
     /// The time of a record that waits for an election, and the term at that time.
     due: Option<(Millis, u64)>,
@@ -138,7 +138,8 @@ pub(crate) struct Window {
 /// The history of a queue, with a value for each interval of a window.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Curves {
-    /// Visible messages at the end of the interval. `None` if this node did not run.
+    /// Visible messages at the end of the interval. `None` if this node has no record of the interval, or does not know
+    /// the queue.
     pub(crate) visible: Vec<Option<u32>>,
     /// Messages sent while this node led.
     pub(crate) sent: Vec<u32>,
@@ -203,13 +204,13 @@ impl QueueHistory {
         has_led
     }
 
-    /// Marks the first term of the next record as unknown. The last record has waited for an election, so the next one may
-    /// cover an earlier term than that in which the last was made.
+    /// Marks the first term of the next record as unknown. This is needed after a record that was delayed until an
+    /// election had ended: the next record may also cover a term from before that election.
     pub(crate) fn forget_first_term(&self) {
         self.0.lock().standing.first_term = None;
     }
 
-    /// Since when this node has been the leader.
+    /// Since when this node has been the leader; `None` if it does not lead.
     pub(crate) fn leads_since(&self) -> Option<Millis> {
         self.0.lock().leads_since
     }
@@ -336,7 +337,8 @@ impl History {
         self.steps.back().map(|it| (it.number, it.at)).or(self.cut)
     }
 
-    /// Merges the oldest two neighbouring steps of the same minute. Returns `None` if there are none.
+    /// Merges the oldest two neighbouring steps of the same minute, leaving the latest [`UNMERGED_STEPS`] as they are.
+    /// Returns `None` if there is no such pair.
     fn merge_oldest(&mut self) -> Option<()> {
         let mut old = 1..self.steps.len().saturating_sub(UNMERGED_STEPS);
         let at = old.find(|at| self.steps[at - 1].can_merge(&self.steps[*at]))?;

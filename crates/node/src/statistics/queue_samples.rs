@@ -25,8 +25,8 @@ const EXPECTED_MILLIS: u64 = 62 * 60_000;
 /// A replica's view of its Raft group during a record: the terms, whether there was a leader, and the applied index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
-    /// The term at the previous record. `None` if the replica has started since, unless its group was new then, or if that
-    /// record has waited for an election.
+    /// The term at the previous record. `None` if that record was delayed by an election, or if this is the first record
+    /// since the replica started. The first record of a new group has `Some(0)`.
     pub(crate) first_term: Option<u64>,
     pub(crate) last_term: u64,
     /// The terms in which the replica has led since the previous record.
@@ -180,7 +180,8 @@ fn is_complete([before, periods, after]: [&[&Period]; 3], until: u64) -> bool {
     })
 }
 
-/// The starts, in seconds, of all periods of length `millis` that have a record, or should have one by the time `due`.
+/// The starts, in seconds, of all periods of length `millis` that have a record, or should have got one in the
+/// [`EXPECTED_MILLIS`] before the time `due`.
 fn starts(replicas: &[ReplicaPeriods], millis: u64, due: u64) -> BTreeSet<u64> {
     let runs = replicas
         .iter()

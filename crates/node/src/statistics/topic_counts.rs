@@ -148,7 +148,8 @@ impl TopicTraffic {
 }
 
 impl TopicCounts {
-    /// Counts the events of an entry, and notes the dropped messages as mistakes.
+    /// Counts the publishes and their results among the events of a log entry. Messages that were dropped after a queue
+    /// had rejected them are also reported to `mistakes`.
     pub(crate) fn count(&self, events: &[Event], now: Millis, mistakes: &Mistakes) {
         let mut explained = 0;
         for event in events {

@@ -27,7 +27,8 @@ pub struct Item {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Kind {
     DeadLetter(Transfer),
-    /// A message that returns from a dead-letter queue, with its move task, or with `None` if an operator has moved it.
+    /// A message that returns from a dead-letter queue, with its move task. The task is `None` if an operator has moved
+    /// the single message, or if this group only relays it to its owner.
     Moved(Transfer, Option<MoveTaskId>),
     /// A published message with its recipients. One item serves many queues, so the receiving group stores the content
     /// once.

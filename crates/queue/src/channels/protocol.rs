@@ -46,10 +46,13 @@ pub enum GroupCommand {
     SetSpreading(Spreading),
     /// Like `SetSpreading`, but ignored if a choice has been made. A node proposes it from its options.
     InitSpreading(Spreading),
-    /// At the home of a queue: spreads the queue, unless it is spread already.
+    /// At the home of a queue: spreads the queue, unless it is spread already. Fails if the queue cannot be spread, or if
+    /// a channel has no room for its settings.
     Spread(QueueKey),
-    /// At the home of a spread FIFO queue: ends the hand-over, once the home has had no messages of other owners for five
-    /// minutes. Since rules 14, it is repeated when the home has nothing left to forward.
+    /// At the home of a spread FIFO queue: ends the hand-over. The leader proposes it once the home has had no messages
+    /// of other owners for five minutes. Since rules 14, it also announces that the home has [stopped
+    /// forwarding](crate::spread::Spread::has_stopped_forwarding), if the home's channels hold no more messages that it
+    /// has taken from other groups to deliver to their owners. It may be repeated for that.
     EndHandOver(QueueKey, QueueId),
     /// Makes the groups agree on a spread queue again after a recovery. It is applied at the home, and carries the
     /// settings of a partition, if one exists. Since rules 13, it also restores a missing partition in another group.
@@ -155,7 +158,8 @@ pub struct Acknowledgement {
     pub refused: Vec<Refusal>,
 }
 
-/// Says that a queue did not take an item: the queue does not exist, rejects the message, or passes it on.
+/// Says that a queue did not take an item: the queue does not exist, rejects the message, or leaves it to the owner of
+/// its message group, or the message has arrived without its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Refusal {

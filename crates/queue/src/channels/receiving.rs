@@ -73,7 +73,9 @@ impl State {
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> Vec<Offered> {
-        // Before rules 13, a home forwards the messages that belong to other owners itself, instead of passing them on.
+        // A message of a spread FIFO queue may belong to another group, its owner. Before rules 13, the home *forwards*
+        // it: it takes the message, and sends it to the owner. Since then, it *passes it on*: it declines, and the
+        // sending group delivers the message to the owner.
         let forwards =
             !self.cluster.rules.deliver_to_owners() || is_injected(Bug::HomeForwardsLetters);
         match (&item.kind, logged) {
@@ -118,8 +120,9 @@ impl State {
         }
     }
 
-    /// Adds a dead letter or a moved message to its queue. If it belongs to another owner, it is forwarded or passed on
-    /// instead.
+    /// Adds a dead letter or a moved message to its queue. If it belongs to another owner, this group declines it, or
+    /// sends it to the owner itself: if `forwards` is set, or if it still relays earlier messages of the same message
+    /// group.
     fn take_transfer(
         &mut self,
         kind: &Kind,

@@ -15,7 +15,7 @@ use crate::topics::command::{SubscriptionChange, TopicCommand, TopicError};
 use crate::topics::endpoint::{Endpoint, Token};
 
 impl Command {
-    /// Whether the command needs checks or data from groups other than the one that executes it.
+    /// Whether the command may need checks or data from groups other than the one that executes it.
     pub fn spans_groups(&self) -> bool {
         self.limit_across_groups().is_some()
             || matches!(self, Command::StartMessageMoveTask { .. })

@@ -20,7 +20,8 @@
 //! | 3. in the channel from the origin to the owner | enters the same channel. If the origin is the owner, it does not go straight |
 //! | 4. in the channel from the home to the owner | does not go straight until the home has stopped forwarding, and the home forwards it too |
 //!
-//! Rules 13 lack the first half of case 4, which only arises after rules 12. An upgrade therefore skips them.
+//! Case 4 arises only in a cluster that has forwarded messages under rules 12. Under rules 13, an origin goes straight
+//! without waiting until the home has stopped forwarding, so an upgrade from rules 12 skips them if it can.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -109,8 +110,9 @@ impl State {
             && !is_injected(Bug::OwnerNotAwaited)
     }
 
-    /// Whether the home of a spread FIFO queue can announce that it has delivered all messages that it forwarded under
-    /// rules 12. It never begins to forward another message group, so the announcement stays true.
+    /// Whether the home of a spread FIFO queue can announce that it has stopped forwarding, and has not done so yet: its
+    /// channels hold no more messages that it took from other groups for their owners. Since rules 13, it never begins to
+    /// forward another message group, so the announcement stays true.
     pub fn can_stop_forwarding(&self, queue: &QueueKey) -> bool {
         let Channels {
             outgoing,
@@ -145,9 +147,10 @@ impl State {
         self.channels.is_full(next) || owner.is_some_and(|it| self.channels.is_full(it))
     }
 
-    /// Whether dead letters from `source` may need a channel to an owner of `target` that is full and already has
-    /// messages for `target`. So a channel that only other queues have filled takes the dead letters of one more receive.
-    /// A guest owns the message groups of its own dead letters, so only its channel to itself matters.
+    /// Whether dead letters from `source` must wait, because `target` is a spread FIFO queue, and a full channel already
+    /// has messages for it. A channel that only other queues have filled does not count, so it takes the dead letters of
+    /// one more receive. A guest of `source` is itself the owner of its dead letters, so it waits only if its channel to
+    /// itself is full.
     pub(crate) fn may_fill_owners(&self, source: &QueueKey, target: &QueueKey) -> bool {
         let channels = &self.channels;
         let mut full = channels.outgoing.iter().filter(|(_, it)| it.is_full());
@@ -156,7 +159,7 @@ impl State {
             && (!self.is_guest(source) || channels.is_full(channels.group))
     }
 
-    /// Whether messages have come for a partition that this group does not have: not yet, or not any more.
+    /// Whether this is a FIFO queue of which this group is not the home, and has no partition: not yet, or not any more.
     pub fn lacks_partition_of(&self, queue: &QueueKey) -> bool {
         queue.is_fifo() && !self.is_home_of(queue) && self.partitions.find(queue).is_err()
     }

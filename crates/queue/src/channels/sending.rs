@@ -94,7 +94,8 @@ impl State {
     }
 
     /// Completes an acknowledged item. A message that was passed on goes to its owner. A refused message returns to its
-    /// queue or, if it was published, goes to the dead-letter queue of its subscription.
+    /// queue or, if it was published, goes to the dead-letter queue of its subscription. It is dropped if that is not
+    /// possible.
     fn settle(
         &mut self,
         item: &Item,

@@ -1,8 +1,8 @@
 //! Access keys of clients, and secrets of the cluster itself, such as the key that signs notifications.
 //!
-//! The state holds no plaintext secrets. It uses envelope encryption: each secret is encrypted ("sealed") with one data
-//! key, and the data key is stored here encrypted ("wrapped") by the cluster key, which is not in the state. A new
-//! cluster key only adds another wrapped copy of the data key, so the secrets need not be encrypted again.
+//! The state holds these secrets only in encrypted form. It uses envelope encryption: each secret is encrypted ("sealed")
+//! with one data key, and the data key is stored here encrypted ("wrapped") by the cluster key, which is not in the
+//! state. A new cluster key only adds another wrapped copy of the data key, so the secrets need not be encrypted again.
 //!
 //! The [glossary](crate#glossary) explains *notification*, *queue group*, *queue time* and *rules*.
 
@@ -42,7 +42,7 @@ pub struct StoredKey {
 pub enum KeyStatus {
     /// The key can be used to sign requests.
     Active,
-    /// Requests with this key are rejected.
+    /// Requests with this key are rejected by nodes that verify signatures.
     Inactive,
 }
 
@@ -135,11 +135,11 @@ pub struct AccessKeys {
     /// The data key that encrypts secrets, wrapped by each cluster key; newest last.
     wrapped_keys: Vec<Vec<u8>>,
     requires_signatures: bool,
-    /// Encrypted secrets of the cluster by purpose.
+    /// Encrypted secrets of the cluster by purpose, and the [facts](super::facts), which are not encrypted.
     pub(super) secrets: BTreeMap<String, Vec<u8>>,
     /// Access policies by access key id. Keys without a policy have full access to their account.
     policies: Arc<BTreeMap<String, Arc<str>>>,
-    /// The number of changes since rules 11.
+    /// See [`AccessKeys::revision()`].
     pub(crate) revision: u64,
 }
 
@@ -153,7 +153,7 @@ pub(crate) enum AccessKeysPart {
     Secret(String, Vec<u8>),
     /// The policy of the access key with this id. Since rules 6.
     Policy(String, Arc<str>),
-    /// The number of changes. Since rules 11.
+    /// The [revision](AccessKeys::revision()) of the access keys. Since rules 11.
     Revision(u64),
 }
 
@@ -185,8 +185,8 @@ impl AccessKeys {
             .map(|(id, key)| (id.as_str(), key.as_ref()))
     }
 
-    /// The number of changes since rules 11. A queue group uses it to tell an outdated copy of the access keys from a
-    /// current one.
+    /// The number of successful commands that could change access keys or secrets, counted since rules 11. A queue group
+    /// uses it to tell an outdated copy of the access keys from a current one.
     pub fn revision(&self) -> u64 {
         self.revision
     }

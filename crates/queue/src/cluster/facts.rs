@@ -1,5 +1,6 @@
 //! Facts about the cluster that are stored among its secrets, although they are not confidential. Each is set once, and
-//! the first value wins. Releases that do not know a fact keep it like any other secret.
+//! the first value wins. Only restoring a backup as a new cluster replaces them. Releases that do not know a fact keep it
+//! like any other secret.
 //!
 //! The [glossary](crate#glossary) explains *recovery*.
 
@@ -45,7 +46,7 @@ fn hash_of(url: &str) -> [u8; 8] {
 }
 
 impl AccessKeys {
-    /// The cluster id. `None` if an earlier release created the cluster.
+    /// The cluster id. `None` if none is stored, for example because an earlier release created the cluster.
     pub fn cluster_id(&self) -> Option<u128> {
         let id = self.secret(CLUSTER_ID)?.try_into().ok()?;
         Some(u128::from_be_bytes(id))

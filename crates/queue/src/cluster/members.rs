@@ -184,7 +184,7 @@ impl Members {
         &self.placement
     }
 
-    /// Whether queue groups are placed, but hold no queues yet.
+    /// Whether queue groups are placed, but the directory that assigns queues to them is not in force yet.
     pub fn is_bootstrapping(&self) -> bool {
         self.is_bootstrapping
     }
@@ -195,7 +195,7 @@ impl Members {
         u32::try_from(self.placement.len()).ok()
     }
 
-    /// The number of changes so far.
+    /// The number of changes of the nodes and the placement so far.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -210,7 +210,7 @@ impl Members {
         (1..=self.last_id).contains(&node) && !self.nodes.contains_key(&node)
     }
 
-    /// Removed nodes, latest ids first. Ids that were skipped by the initial nodes count as removed.
+    /// Up to 1,000 removed nodes, highest ids first. Ids that were skipped by the initial nodes count as removed.
     pub fn removed(&self) -> impl Iterator<Item = u64> {
         let ids = (1..=self.last_id).rev();
         let gone = ids.filter(|node| !self.nodes.contains_key(node));

@@ -298,8 +298,8 @@ impl Cluster {
         }
     }
 
-    /// The voters that prevent the next rules: they run a build that does not support them, or have not registered
-    /// one.
+    /// Those of the given nodes that prevent the next rules: they run a build that does not support them, or have not
+    /// registered one.
     pub fn holding_back<'v>(
         &self,
         voters: impl IntoIterator<Item = &'v u64>,

@@ -59,7 +59,7 @@ impl<K: Ord + Clone + Hash> Counts<K> {
         self.0.is_empty()
     }
 
-    /// The keys that occur, in order.
+    /// The keys that occur, in order, beginning at the bound `first`.
     pub(crate) fn from(&self, first: Bound<K>) -> impl Iterator<Item = &K> {
         self.0.range_from(first).map(|(key, _)| key)
     }

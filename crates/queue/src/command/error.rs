@@ -25,16 +25,17 @@ pub enum CommandError {
     /// The queue never issued this handle.
     #[error("the receipt handle is not valid")]
     ReceiptHandleIsInvalid,
-    /// ChangeMessageVisibility: the message was deleted or has expired.
+    /// ChangeMessageVisibility: the message was deleted or has expired, or, in a FIFO queue, the delivery is no longer in
+    /// flight.
     #[error("the message does not exist or is not available for visibility timeout change")]
     MessageDoesNotExist,
-    /// ChangeMessageVisibility: the message is visible (again).
+    /// ChangeMessageVisibility: the message is visible again in its standard queue.
     #[error("the message is not in flight")]
     MessageNotInflight,
-    /// ChangeMessageVisibility: more than 12 hours since the message was received.
+    /// ChangeMessageVisibility: the new timeout would end more than 12 hours after the message was last received.
     #[error("the total visibility timeout is beyond the limit of 43200 seconds")]
     VisibilityBeyondLimit,
-    /// A short poll while too many messages are in flight.
+    /// A short poll of a standard queue while too many messages are in flight.
     #[error("too many messages are in flight")]
     OverLimit,
     /// SendMessages: larger than the queue allows.
@@ -43,10 +44,11 @@ pub enum CommandError {
         /// The queue's MaximumMessageSize.
         limit: u32,
     },
-    /// The router gave up on this request before it was executed.
+    /// The router no longer waits for this request, so this copy of it is not executed. An earlier copy may have been.
     #[error("the router gave up on the request before it was executed")]
     RequestAbandoned,
-    /// CreateQueue: the queue of this name was deleted less than 60 seconds ago.
+    /// CreateQueue: the queue of this name was deleted less than 60 seconds ago, or it was spread and not all queue
+    /// groups have confirmed its deletion.
     #[error("a queue of this name was deleted less than 60 seconds ago")]
     QueueDeletedRecently,
     /// PurgeQueue: the queue was purged less than 60 seconds ago.
@@ -74,7 +76,7 @@ pub enum CommandError {
     /// CreateQueue, SetQueueAttributes: the RedriveAllowPolicy of the dead-letter queue excludes this source.
     #[error("the dead-letter queue does not allow this source")]
     DeadLetterQueueNotAllowed,
-    /// TagQueue: more than 50 tags.
+    /// CreateQueue, TagQueue: the queue would have more than 50 tags.
     #[error("a queue can have at most 50 tags")]
     TooManyTags,
     /// AddPermission: the policy already has a statement with this label.
@@ -83,7 +85,7 @@ pub enum CommandError {
     /// RemovePermission: the policy has no statement with this label.
     #[error("the policy has no statement with this label")]
     PermissionDoesNotExist,
-    /// AddPermission: the policy already has 20 statements.
+    /// AddPermission: the policy already has 20 statements, or the policy of a topic would become too long.
     #[error("the policy has the maximum number of statements")]
     TooManyPermissions,
     /// Move tasks: the source queue does not exist.
@@ -131,7 +133,8 @@ pub enum CommandError {
     /// Publish, and changes of a spread queue: too many messages wait for another group.
     #[error("too many messages wait for another queue group, which does not take them")]
     ChannelFull,
-    /// The node that sent the command does not know yet that there are queue groups. It catches up and tries again.
+    /// The command has reached the wrong Raft group, usually because the node that sent it does not know yet that there
+    /// are queue groups. That node catches up and tries again.
     #[error("the request was routed without the directory of queue groups")]
     NeedsDirectory,
     /// The queue is spread, and the request or message belongs to other partitions. Clients never see this error.

@@ -15,7 +15,7 @@ use crate::topics::report::DeliveryReport;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Event {
-    /// Messages became visible.
+    /// `count` messages, or message groups of a FIFO queue, became receivable.
     Visible { queue: Arc<QueueKey>, count: u64 },
     /// A message will become visible at this time, which may be earlier than the time known before.
     VisibleAt {
@@ -23,7 +23,7 @@ pub enum Event {
         /// The time on the leader's clock, not the queue time (see [`crate::state::State::readiness`]).
         stamp: Millis,
     },
-    /// A message of a topic was delivered to the queue.
+    /// A message of a topic was delivered to the queue. A FIFO queue may have dropped it as a duplicate.
     Published {
         queue: Arc<QueueKey>,
         message: MessageId,
@@ -32,7 +32,7 @@ pub enum Event {
     },
     /// Reports which subscriptions have received a published message, and why the others have not.
     FannedOut(Box<DeliveryReport>),
-    /// A FIFO queue has acknowledged a duplicate, and dropped it.
+    /// A FIFO queue has acknowledged a duplicate in a send, and dropped it. Copies from topics are not reported here.
     Deduplicated { queue: QueueKey },
     /// A message was moved to another queue.
     Moved(Moved),

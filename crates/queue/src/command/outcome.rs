@@ -38,7 +38,7 @@ pub enum Outcome<C = Content> {
     Described(Box<QueueDescription>),
     /// SendMessages and Publish, in the order of the request.
     Sent(Vec<Result<SentMessage, CommandError>>),
-    /// ReceiveMessages. Empty if no message is visible.
+    /// ReceiveMessages. Empty if no message could be received.
     Received(Vec<ReceivedMessage<C>>),
     /// DeleteMessages and ChangeMessageVisibilities, in the order of the request.
     Each(Vec<Result<(), CommandError>>),
@@ -76,8 +76,8 @@ pub enum Outcome<C = Content> {
     DeletedById(Vec<MessageId>),
 }
 
-/// The result of a client's command that has appended items to channels. The leader holds the reply back until the items
-/// have arrived, so that the client finds their effect in the other Raft groups.
+/// The result of a client's command that has appended items to channels. The leader can hold the reply back for a while,
+/// until the items have arrived, so that the client usually finds their effect in the other Raft groups.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Sending<C = Content> {
     /// The outcome that the client receives.

@@ -38,7 +38,8 @@ struct AcceptedKey {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeduplicationKey {
     own: HashedKey,
-    /// The key of the same body before rules 8, under which it may have been accepted in the last five minutes.
+    /// For an encrypted body: the key made from its fingerprint, which was used instead of the SHA-256 before rules 8.
+    /// The message may have been accepted under it in the last five minutes.
     earlier: Option<HashedKey>,
 }
 
@@ -47,7 +48,7 @@ pub(crate) struct DeduplicationKey {
 pub(crate) struct DeduplicationIds {
     /// The deduplication id under the current rules.
     own: String,
-    /// The id of the same body before rules 8.
+    /// For an encrypted body: its fingerprint, which was the id before rules 8.
     earlier: Option<String>,
 }
 
@@ -105,7 +106,8 @@ impl HashedKey {
     }
 }
 
-/// The deduplication id of a message: set by the sender, or made from the body.
+/// The deduplication id of a message: set by the sender, or made from the body. `None` if the sender has set none, and
+/// content-based deduplication is off.
 pub(crate) fn id_of(fifo: FifoAttributes, content: &Content) -> Option<String> {
     match &content.deduplication_id {
         Some(id) => Some(id.clone()),

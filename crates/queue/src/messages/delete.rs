@@ -42,8 +42,8 @@ impl Lookup {
 const HANDLE_TTL: Seconds = LONGEST_VISIBILITY;
 
 impl Messages {
-    /// Deletes a message. In a standard queue, the handle of any delivery is valid; in a FIFO queue, only that of the
-    /// current delivery.
+    /// Deletes a message. In a standard queue, the handle of any delivery is valid, until [`HANDLE_TTL`] after the last
+    /// receive. In a FIFO queue, only the handle of the delivery that is in flight is valid.
     pub(crate) fn delete(
         &mut self,
         queue: QueueId,

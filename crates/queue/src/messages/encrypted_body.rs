@@ -45,7 +45,7 @@ pub struct BodyHeader<'b> {
     pub master_key: &'b str,
     /// The id of the data key that is derived from the master key.
     pub data_key: u128,
-    /// Unique among the texts that are encrypted with a data key.
+    /// Must be unique among the texts that are encrypted with a data key.
     pub nonce: [u8; NONCE_BYTES],
     /// Digests of the plaintext. The variant also decides the version of the header.
     pub digests: BodyDigests,
@@ -177,7 +177,7 @@ impl<'b> BodyHeader<'b> {
 }
 
 impl<'b> EncryptedBody<'b> {
-    /// Parses a body. `None` if it is not encrypted.
+    /// Parses a body. `None` if it is not encrypted, or if its header is invalid.
     pub fn read(body: &'b [u8]) -> Option<EncryptedBody<'b>> {
         let (version, rest) = match body {
             [MARK, version @ (1 | 2), rest @ ..] => (*version, rest),

@@ -8,7 +8,7 @@ use super::{Messages, Order, StoredMessage};
 use crate::cluster::rules::RulesVersion;
 use crate::time::Millis;
 
-/// The most that a packed message grows when it is received a few times and becomes a dead letter.
+/// An estimate of how much a packed message grows when it is received a few times and becomes a dead letter.
 const DEAD_LETTER_GROWTH_BYTES: u64 = 24;
 /// The additional growth of a message with a message group in a standard queue. Few dead letters share a page or a bitmap
 /// with others of their group.

@@ -12,7 +12,8 @@ use crate::messages::fair_order::Position;
 use crate::messages::receive_attempts::ReceivedBefore;
 use crate::time::{Millis, Seconds};
 
-/// The maximum number of dead letters that one receive moves. The next receive continues.
+/// The number of dead letters after which a receive stops looking for messages. The next receive continues. In a FIFO
+/// queue this is checked only between runs of one message group, so a receive can move about twice as many.
 const DEAD_LETTERS_PER_RECEIVE: usize = 1_000;
 
 /// The result of a receive.

@@ -205,8 +205,8 @@ impl State {
             .map_err(|_| MoveFailure::DestinationQueueDoesNotExist)
     }
 
-    /// Moves a visible message to a queue, or into the channel to its group. Fails if that queue belongs to this group
-    /// and does not exist.
+    /// Moves a visible message to a queue, or into the channel to its group, unless that channel is full. Fails if that
+    /// queue belongs to this group and does not exist.
     fn move_one(
         &mut self,
         (from, key): (&QueueKey, MessageKey),

@@ -92,7 +92,8 @@ impl Messages {
         message
     }
 
-    /// Makes a message visible again under its old key, and so before the later messages of its group.
+    /// Makes a message visible again under its old key. In a FIFO queue, it thus precedes the later messages of its
+    /// group.
     pub(crate) fn put_back(&mut self, now: Millis, removed: Removed) {
         let (key, history, retention_start) =
             (removed.key, removed.history, removed.retention_start);

@@ -12,7 +12,7 @@ pub(super) enum Visibility {
     /// The message is visible, at the position of its key.
     Visible,
     /// Visible at a later position than its key: in a standard queue after three deliveries, in a FIFO queue after any
-    /// delivery.
+    /// delivery (since rules 3).
     VisibleAtTheBack(Position),
     Delayed {
         until: Millis,

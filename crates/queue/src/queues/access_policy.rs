@@ -1,5 +1,5 @@
-//! AddPermission and RemovePermission, which add and remove statements of an access policy by label. The rest of the
-//! policy stays as written. Queues have no policy by default, topics have one.
+//! AddPermission and RemovePermission, which add and remove statements of an access policy by label. The other statements
+//! keep their content, but the JSON is formatted anew. Queues have no policy by default, topics have one.
 //!
 //! The [glossary](crate#glossary) explains *partition*.
 

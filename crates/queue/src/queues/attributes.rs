@@ -91,7 +91,7 @@ pub struct RedrivePolicy {
     /// The dead-letter queue.
     pub dead_letter_queue: QueueKey,
     /// `maxReceiveCount`: 1 to 1000. A message that was delivered this many times is moved by the next receive that
-    /// reaches it.
+    /// reaches it, if the dead-letter queue can take it then.
     pub max_receive_count: u32,
 }
 

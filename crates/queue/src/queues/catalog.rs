@@ -21,7 +21,8 @@ use crate::queues::attributes::{
 use crate::queues::entry::CatalogEntry;
 use crate::time::{Millis, Seconds};
 
-/// How long a name stays reserved after DeleteQueue, and the minimum time between two purges, as in AWS.
+/// How long a name stays reserved after DeleteQueue, and the minimum time between two purges, for commands with
+/// [`Cooldown::Minute`].
 const COOLDOWN: Seconds = Seconds(60);
 /// The maximum number of recently deleted queues that one command forgets.
 const EVICTIONS_PER_COMMAND: usize = 100;
@@ -313,12 +314,12 @@ impl Catalog {
         self.dead_letter_sources.iter()
     }
 
-    /// Whether any queue uses this one as its dead-letter queue.
+    /// Whether any queue of this Raft group uses this one as its dead-letter queue.
     pub(crate) fn is_dead_letter_queue(&self, key: &QueueKey) -> bool {
         self.sources_of(key, Bound::Unbounded).next().is_some()
     }
 
-    /// Queues that use this one as their dead-letter queue, in order.
+    /// Up to `limit` queues of this Raft group that use this one as their dead-letter queue, in order.
     pub(crate) fn sources_of_dead_letters(&self, key: &QueueKey, limit: usize) -> Vec<QueueKey> {
         let sources = self.sources_of(key, Bound::Unbounded);
         sources.take(limit).cloned().collect()
@@ -373,7 +374,7 @@ impl Catalog {
 }
 
 impl CatalogEntry {
-    /// Records a purge, unless the last one was too recent.
+    /// Records a purge. With [`Cooldown::Minute`], fails if the last one was less than a minute ago.
     pub(crate) fn note_purge(
         &mut self,
         now: Millis,

@@ -61,7 +61,8 @@ impl State {
         self.channels.has_copies_of(queue)
     }
 
-    /// Spreads a queue of this group, unless it is spread already.
+    /// Spreads a queue of this group, unless it is spread already. Fails if it cannot be spread, or a channel is too
+    /// full.
     pub(crate) fn spread_queue(
         &mut self,
         queue: &QueueKey,
@@ -258,8 +259,9 @@ impl State {
         self.announce(queue, spread, context);
     }
 
-    /// Creates this group's missing partition directly from the settings. A copy from the home might never arrive,
-    /// because it could be in the channel behind messages that wait for this partition.
+    /// Creates this group's missing partition directly from the settings, unless the queue was just deleted. Since rules
+    /// 13. A copy from the home might never arrive, because it could be in the channel behind messages that wait for this
+    /// partition.
     fn restore_partition(
         &mut self,
         queue: &QueueKey,
@@ -276,7 +278,8 @@ impl State {
     }
 
     /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` has the settings of a
-    /// partition, if any exists. They restore a queue or a change that the home has forgotten.
+    /// partition, if any exists. They restore a queue or a change that the home has forgotten. The home does nothing
+    /// while copies for the queue are unacknowledged, or a channel has no room for more.
     pub(crate) fn restore_spread(
         &mut self,
         queue: &QueueKey,

@@ -104,8 +104,9 @@ impl State {
         }) && !is_injected(Bug::HandOverEndsWithMessages)
     }
 
-    /// Ends the hand-over, so that routers and origins send to the owners directly. Also announces it if the home has
-    /// stopped forwarding.
+    /// Ends the hand-over, so that routers and origins send to the owners directly. Also announces that the home has
+    /// [stopped forwarding](super::Spread::has_stopped_forwarding), if that is the case. Does nothing if the queue has
+    /// another id than `id`.
     pub(crate) fn end_hand_over(
         &mut self,
         queue: &QueueKey,

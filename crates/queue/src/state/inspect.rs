@@ -21,7 +21,7 @@ use crate::topics::subscription::Notification;
 pub struct InspectedMessage {
     /// The position of the message in the order of arrival, which is unique in its queue.
     pub key: MessageKey,
-    /// The message id that was returned to the sender.
+    /// The id of the message in this queue, as receivers see it.
     pub id: MessageId,
     /// Where the content is stored in the log.
     pub content: ContentLocation,
@@ -82,7 +82,7 @@ pub struct DeadLetterLinks {
 pub struct QueueStatistics {
     /// Messages that can be received, or wait for earlier messages of their group.
     pub visible: u64,
-    /// Messages that were received and not deleted.
+    /// Messages that were received, and are neither deleted nor visible again.
     pub in_flight: u64,
     /// Messages whose delay has not ended.
     pub delayed: u64,
@@ -162,7 +162,7 @@ impl State {
     }
 
     /// The start of `ApproximateAgeOfOldestMessage`: when the first message arrived in this queue, also as a dead letter.
-    /// In a standard queue, messages that were received three times do not count.
+    /// In a standard queue, up to 1,000 messages that were received three times or more are skipped.
     pub fn waiting_since(&self, queue: &QueueKey) -> Option<Millis> {
         self.partitions.find(queue).ok()?.messages.waiting_since()
     }
@@ -210,8 +210,8 @@ impl State {
         )
     }
 
-    /// The queues of this name in all accounts and regions. The cost grows with the number of accounts and regions, and
-    /// not with the number of queues.
+    /// The queues of this name whose home is this group, in all accounts and regions, without outboxes. The cost grows
+    /// with the number of accounts and regions, and not with the number of queues.
     pub fn queues_named(&self, name: &str) -> Vec<QueueKey> {
         let next = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
         let (mut found, mut first) = (Vec::new(), next(None));
@@ -254,7 +254,7 @@ impl State {
         }
     }
 
-    /// Whether a queue is the dead-letter queue of another one.
+    /// Whether a queue is the dead-letter queue of any queue in this Raft group.
     pub fn is_dead_letter_queue(&self, queue: &QueueKey) -> bool {
         self.catalog.is_dead_letter_queue(queue)
     }

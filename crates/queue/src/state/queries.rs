@@ -12,12 +12,12 @@ use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
 use crate::topics::subscription::FilterScope;
 
-/// Whether a receive would return a message.
+/// Whether a receive is worth proposing now, later, or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readiness {
-    /// A message is visible.
+    /// A message can be received, or a delay, timeout or retention period has ended, which may make one receivable.
     Now,
-    /// A message becomes visible when the leader's clock reaches this stamp, unless it is deleted or changed.
+    /// No message can be received now. That may change when the leader's clock reaches this stamp.
     At(Millis),
     /// No message is visible, delayed or in flight.
     Empty,
@@ -26,7 +26,8 @@ pub enum Readiness {
 }
 
 impl State {
-    /// Whether a receive proposed with this time stamp would return a message.
+    /// Whether a receive proposed with this time stamp may return a message. It can still find none, for example because
+    /// the messages expire or become dead letters.
     pub fn readiness(&self, queue: &QueueKey, stamp: Millis) -> Readiness {
         let Ok(partition) = self.partitions.find(queue) else {
             return Readiness::NoQueue;
@@ -44,7 +45,8 @@ impl State {
         }
     }
 
-    /// Whether short polls fail because too many messages are in flight.
+    /// Whether so many messages are in flight that the queue hands out no more. Short polls of a standard queue then
+    /// fail.
     pub fn is_at_in_flight_limit(&self, queue: &QueueKey) -> bool {
         let partition = self.partitions.find(queue);
         partition.is_ok_and(|partition| partition.messages.is_at_in_flight_limit())
@@ -147,7 +149,7 @@ impl State {
         queued.sum::<u64>() + self.channels.messages()
     }
 
-    /// Whether this request has taken effect, and a retry would get its reply.
+    /// Whether a reply to this request is kept, so that a retry would get it. The reply may be an error.
     pub fn has_reply(&self, id: RequestId) -> bool {
         self.sessions.has_reply(id)
     }
@@ -162,7 +164,8 @@ impl State {
         })
     }
 
-    /// The queues that are subscribed to a topic, whatever their filters and groups.
+    /// The queues that are subscribed to a topic, whatever their filters and groups. For any other endpoint, this has the
+    /// key of its outbox, which may not exist.
     pub fn subscribed_queues(&self, topic: &TopicKey) -> impl Iterator<Item = &QueueKey> {
         self.topics
             .subscriptions_to(topic)
@@ -233,7 +236,8 @@ impl State {
         }
     }
 
-    /// The size of the contents of all messages in queues and channels. Shared contents count for each message.
+    /// The size of the contents of all messages in queues and channels. Shared contents count for each message, and items
+    /// in channels count with their metadata.
     pub fn content_bytes(&self) -> u64 {
         let partitions = self.partitions.iter();
         let queued = partitions.map(|(_, partition)| partition.messages.content_bytes());

@@ -211,7 +211,8 @@ impl Sessions {
         session
     }
 
-    /// Drops sessions that are no longer used.
+    /// Drops the sessions that have been idle for [`IDLE_LIMIT_MILLIS`], and the least recently used ones while there are
+    /// too many.
     pub(crate) fn expire(&mut self, wall: Millis, rules: RulesVersion) {
         let limit = if rules.supports_whole_long_polls() {
             SESSION_LIMIT_WITH_LONG_POLLS

@@ -25,10 +25,10 @@ pub type TopicAttributes = BTreeMap<String, String>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum TopicCommand {
-    /// Creates a topic. Succeeds if a topic of this name exists with the same attributes and tags.
+    /// Creates a topic. Also succeeds if a topic of this name exists and has the given attributes and tags.
     Create {
         topic: TopicKey,
-        /// Attributes that differ from the defaults.
+        /// The attributes that the client has set.
         attributes: TopicAttributes,
         tags: Tags,
     },
@@ -45,7 +45,7 @@ pub enum TopicCommand {
     },
     /// Returns attributes and subscription counts of a topic.
     Describe { topic: TopicKey },
-    /// Subscribes a queue. Succeeds if it is subscribed with the same attributes.
+    /// Subscribes a queue. Also succeeds if it is already subscribed with the given attributes.
     Subscribe {
         topic: TopicKey,
         queue: QueueKey,
@@ -192,7 +192,7 @@ impl TopicCommand {
         }
     }
 
-    /// The topic that the command names, if any.
+    /// The topic that the command is about. `None` for Confirm and for lists, even of the subscriptions of one topic.
     pub fn topic(&self) -> Option<&TopicKey> {
         match self {
             TopicCommand::List { .. }
@@ -415,7 +415,8 @@ pub enum TopicError {
     /// Create: the limit for topics is reached.
     #[error("the limit for topics is reached")]
     TooManyTopics,
-    /// Subscribe: the limit for subscriptions is reached.
+    /// Subscribe, Confirm: the limit for the subscriptions of a topic, or for the HTTP endpoints of a Raft group, is
+    /// reached.
     #[error("the limit for subscriptions of a topic is reached")]
     TooManySubscriptions,
     /// Create, Tag: the topic would have more than 50 tags.

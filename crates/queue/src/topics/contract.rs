@@ -1,5 +1,5 @@
-//! Contracts: versioned JSON Schemas for the messages of a topic. A new version may only add optional properties, so
-//! that existing consumers can read new messages.
+//! Contracts: versioned JSON Schemas for the messages of a topic. Apart from annotations and new definitions, a new
+//! version may only add optional properties, so that existing consumers can read new messages.
 
 use std::collections::BTreeSet;
 
@@ -103,7 +103,7 @@ struct AllowedChanges {
 }
 
 impl AllowedChanges {
-    /// Checks that a schema only differs by new optional properties.
+    /// Checks that a schema differs only by annotations, new optional properties and, if they may grow, definitions.
     fn check(self, before: &Value, after: &Value, path: &str) -> Result<(), String> {
         let (Value::Object(before), Value::Object(after)) = (before, after) else {
             let is_same = before == after;

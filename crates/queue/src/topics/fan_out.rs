@@ -69,7 +69,8 @@ impl FanOut {
         self.results.push((subscription, result));
     }
 
-    /// Notes that a queue has taken its copy.
+    /// Notes that a queue has taken its copy. A copy in an outbox gets no result yet, since its HTTP endpoint is still to
+    /// be called.
     pub(crate) fn note_taken(&mut self, by: &Recipient) {
         if by.is_last_resort {
             self.note(by.subscription, CopyResult::DeadLettered);

@@ -28,7 +28,7 @@ use crate::topics::{Admission, Topic};
 const MAX_ATTRIBUTES: usize = 10;
 
 impl State {
-    /// Delivers each message to all matching subscriptions. FIFO topics drop duplicates.
+    /// Offers each message to the confirmed subscriptions whose filters match. FIFO topics drop duplicates.
     pub(crate) fn publish(
         &mut self,
         key: &TopicKey,
@@ -171,7 +171,7 @@ impl State {
         own.unwrap_or(0)
     }
 
-    /// The subscriptions that would receive a message. `None` if the topic does not exist.
+    /// The confirmed subscriptions whose filters match a message. `None` if the topic does not exist.
     pub fn recipients_of(
         &self,
         topic: &TopicKey,
@@ -205,7 +205,8 @@ impl State {
         })
     }
 
-    /// The subscriptions of a topic that would not receive a message, each with the reason.
+    /// The subscriptions of a topic that would not be offered a message, each with the reason. Whether their queues exist
+    /// and accept its size is not checked.
     pub fn omissions_of(
         &self,
         topic: &TopicKey,

@@ -1,4 +1,5 @@
-//! Ended subscriptions of HTTP endpoints. Each endpoint is sent a link that restores its subscription.
+//! Ended subscriptions of HTTP endpoints. A confirmed one is kept for a while, so that the link that is sent to its
+//! endpoint can restore it.
 
 use std::sync::Arc;
 

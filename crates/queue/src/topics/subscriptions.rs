@@ -47,7 +47,7 @@ impl Topics {
         endpoint.map(|endpoint| endpoint.scheme())
     }
 
-    /// All subscriptions of HTTP endpoints, to which the leader delivers.
+    /// All subscriptions of HTTP endpoints, whether they are confirmed or not.
     pub fn webhooks(&self) -> impl Iterator<Item = Subscriber> {
         let endpoints = self.http_endpoints.iter();
         let endpoints = endpoints.filter(|(_, it)| it.email_protocol().is_none());

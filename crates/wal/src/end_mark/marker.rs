@@ -66,7 +66,7 @@ impl Marker {
         self.mark.send_modify(change);
     }
 
-    /// Makes the current mark durable now. This can be repeated if the disk is full.
+    /// Makes the current mark durable now. If the disk is full, this fails, and may be called again.
     pub(crate) async fn flush(&mut self) -> Result<(), DiskError> {
         let (reply, result) = oneshot::channel();
         // If the thread has ended, the reply is dropped.

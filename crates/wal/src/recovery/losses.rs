@@ -111,8 +111,8 @@ impl Losses {
         }
     }
 
-    /// Must be called after each replayed write. If the write reaches the position of the end mark, the groups take their
-    /// state from the mark, and the mark's list of segments is returned.
+    /// Must be called after each replayed write. If the write reaches the position of the end mark, and the mark is still
+    /// valid, the groups take their state from the mark, and the mark's list of segments is returned.
     pub(super) fn after_write(
         &mut self,
         segment: MarkedSegment,
@@ -167,7 +167,7 @@ impl Losses {
         self.earlier.iter().chain(new).copied().collect()
     }
 
-    /// The damaged places in segments that still exist, for the next mark.
+    /// Up to [`MAX_KNOWN_DAMAGE`] damaged places in segments that still exist, for the next mark.
     pub(super) fn known_damage(&self, exists: impl Fn(SegmentId) -> bool) -> Vec<(SegmentId, u64)> {
         let new = self
             .damage

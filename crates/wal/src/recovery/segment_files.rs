@@ -68,7 +68,8 @@ impl<D: Disk> SegmentFiles<'_, D> {
         move |source| DiskError::new(&self.path(id), source)
     }
 
-    /// Lists the segments in order. Unfinished files, and summaries without a segment, are removed.
+    /// Lists the segments in order. Unless access is read-only, unfinished files and summaries without a segment are
+    /// removed.
     pub(super) async fn list(&self) -> io::Result<Vec<SegmentId>> {
         if self.access == Access::ReadWrite {
             self.disk.create_dir_all(self.directory).await?;
@@ -100,8 +101,9 @@ impl<D: Disk> SegmentFiles<'_, D> {
         self.disk.open(&self.path(id), mode).await
     }
 
-    /// Reads the start of a segment. `marked` is the header in the end mark, which serves as a third copy. If no
-    /// copy is left, a segment that `may_lack_header` gets a placeholder.
+    /// Reads the start of a segment, and repairs a damaged header unless access is read-only. `marked` is the header in
+    /// the end mark, which serves as a third copy. If no copy is left, a segment that `may_lack_header` gets a
+    /// placeholder.
     pub(super) async fn read_start(
         &self,
         id: SegmentId,
@@ -154,7 +156,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
     }
 
     /// Creates an empty segment in place of a missing one, so that its id stays a part of the log, and an operator can
-    /// still put the file back.
+    /// still put the file back. With read-only access, no file is created.
     pub(super) async fn replace_missing(
         &self,
         header: SegmentHeader,

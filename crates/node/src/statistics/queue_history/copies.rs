@@ -25,7 +25,7 @@ const UNMERGED_POINTS: usize = MAX_POINTS / 8;
 /// One message of the exchange: which records the sender has, and some that the receiver lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Offer {
-    /// The number of the sender's last record of each run, by the run's id.
+    /// The number of the sender's last record of each run, by the run's id. It is `u64::MAX` for the sender's own run.
     has: BTreeMap<u64, u64>,
     part: Option<Part>,
 }
@@ -50,7 +50,8 @@ struct Part {
 }
 
 impl QueueHistory {
-    /// Stores the records in another replica's offer, and returns the next offer for it. Pass `None` to begin an exchange.
+    /// Stores the records in another replica's offer if they continue this replica's copy of their run, and returns the
+    /// next offer for it. Pass `None` to begin an exchange.
     pub(crate) fn exchange(&self, theirs: Option<Offer>) -> Offer {
         let all = &mut *self.0.lock();
         let part = theirs.and_then(|Offer { has, part }| {
@@ -176,7 +177,8 @@ impl Copies {
         self.0.values().map(|it| it.points).sum()
     }
 
-    /// Drops the records that are an hour older than this replica's last one, and the queues that were deleted by then.
+    /// Drops the records that are an hour older than this replica's last one, the queues that were deleted by then, and
+    /// the oldest runs beyond [`MAX_RUNS`].
     pub(super) fn expire(&mut self, own: &History) {
         let Some(now) = own.steps.back() else { return };
         let is_old = |at: Millis| now.at.millis_since(at) >= STEP_MILLIS * u64::from(MAX_RECORDS);

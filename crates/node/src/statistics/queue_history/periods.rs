@@ -11,7 +11,8 @@ use crate::statistics::message_counts::Counts;
 use crate::statistics::queue_samples::{Period, ReplicaPeriods, Standing};
 
 impl QueueHistory {
-    /// The history of a queue in periods of this many seconds. `created_at` is `None` if this replica lacks the queue.
+    /// The history of a queue in periods of `seconds`, or of five seconds if that is longer. `created_at` is `None` if
+    /// this replica lacks the queue.
     pub(crate) fn periods(
         &self,
         group: u32,

@@ -54,7 +54,7 @@ pub enum MoveTaskStatus {
 pub enum MoveFailure {
     /// A message was sent to the dead-letter queue directly, so it has no source queue.
     CouldNotDetermineMessageSource,
-    /// The destination queue was deleted.
+    /// The destination queue was deleted, or its Raft group has refused a message.
     DestinationQueueDoesNotExist,
 }
 
