@@ -259,9 +259,9 @@ impl State {
         self.announce(queue, spread, context);
     }
 
-    /// Creates this group's missing partition directly from the settings, unless the queue was just deleted. Since rules
-    /// 13. A copy from the home might never arrive, because it could be in the channel behind messages that wait for this
-    /// partition.
+    /// Creates this group's missing partition directly from the settings, unless the queue was just deleted. Since
+    /// rules 13. A copy from the home might never arrive, because it could be in the channel behind messages that wait
+    /// for this partition.
     fn restore_partition(
         &mut self,
         queue: &QueueKey,
