@@ -83,7 +83,7 @@ pub(crate) fn hash(state: State) -> u64 {
     hasher.finish()
 }
 
-/// Counts the payload bytes that this process has applied. Entries behind the last snapshot are applied again after a
+/// Counts the payload bytes that this process has applied. Entries after the last snapshot are applied again after a
 /// restart and count again, so nodes that are restarted often take snapshots as well. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppliedBytes(Arc<AtomicU64>);

@@ -4,7 +4,8 @@
 //! Peers that kept running know the time. A peer that has not heard the last leader may be ahead of that leader's
 //! stamps, so it subtracts the possible difference. If all nodes were restarted, none of them knows the time: the
 //! leader then takes the median of the wall clocks, once, less the [lag](crate::clock::lag_notes) that they had before.
-//! A large lag, as after the pause of a virtual machine, is corrected then, by an entry that keeps messages from aging by it.
+//! A lag of more than a minute, as after the pause of a virtual machine, is corrected then if the rules version allows
+//! it. The entry that does so keeps messages from aging by the skipped time.
 //!
 //! Afterwards, a follower asks each new leader for its time. Entries alone would leave it behind, because it cannot tell
 //! how long ago they were stamped.
@@ -215,7 +216,7 @@ impl ClockSync {
     }
 
     /// The answer of one peer. An older release gives no details, and ignores the term in a request for them, so it is
-    /// asked again without.
+    /// asked again for the time alone.
     async fn ask_one(&self, node: NodeId, term: u64) -> Option<(TimeReply, Option<TimeDetails>)> {
         let call = |request: Vec<u8>| {
             self.peers

@@ -21,7 +21,8 @@ pub(crate) enum Added {
     Full,
 }
 
-/// Polls until nothing new arrives. If no other task is ready, that takes only a few yields.
+/// Polls until nothing new arrives or there is no more room, at most [`MAX_POLLS`] times. If no other task is ready,
+/// that takes only a few yields.
 pub(crate) async fn coalesce(mut poll: impl FnMut() -> Added) {
     let mut quiet = 0;
     for _ in 0..MAX_POLLS {

@@ -381,8 +381,8 @@ impl Group {
         applied::fingerprint(&self.applied)
     }
 
-    /// The last entry after which this node has compared its state with the other replicas, and the hash of that state.
-    /// Builds that know the same rules agree on it.
+    /// The last entry after which this node has hashed its state for a comparison with the other replicas, and that
+    /// hash. Builds that know the same rules agree on it.
     pub fn last_compared(&self) -> Option<(u64, u64)> {
         self.consistency_check.hashes.last()
     }
@@ -403,7 +403,8 @@ impl Group {
             .collect()
     }
 
-    /// Takes a snapshot now. The space of deleted messages is freed only after a snapshot.
+    /// Starts a snapshot unless one is being written, and does not wait for it. The space of deleted messages is freed
+    /// only after a snapshot.
     pub async fn take_snapshot(&self) {
         // An error means that Raft has ended, which is reported elsewhere.
         let _ = self.raft.trigger().snapshot().await;

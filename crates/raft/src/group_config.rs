@@ -23,7 +23,7 @@ pub struct GroupConfig {
     pub snapshots: PathBuf,
     /// The pause between two scrubs, which read and check everything that is stored.
     pub scrub_pause: Duration,
-    /// The number of entries between two comparisons of the replicas' states.
+    /// The number of entries between two comparisons of the replicas' states. A large state is compared less often.
     pub compare_every: u64,
     /// The newest rules version that this build knows.
     pub knows: RulesVersion,

@@ -227,11 +227,13 @@ impl MembersSeen {
 
 /// The approximate size of a message in a snapshot.
 const SNAPSHOT_MESSAGE_BYTES: u64 = 65;
-/// A snapshot is taken because of deletes only if the last one had at least this many messages.
+/// The deletion of most messages makes a snapshot due only if the last round had at least this many. [`DeletedBodies`]
+/// has a separate rule, by size.
 const MANY_MESSAGES: u64 = 10_000;
 
-/// The usual least time between two rounds. Sooner than that, the log must have grown by `EARLY_ROUND_FACTOR` times the
-/// configured size. Snapshots half a second apart would cost 5 % of the throughput.
+/// The usual least time between two rounds. For its growth to start a round sooner, the log must have grown by
+/// `EARLY_ROUND_FACTOR` times the configured size. Changed members and the deletion of most messages do not wait for
+/// this interval. Snapshots half a second apart would cost 5 % of the throughput.
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const EARLY_ROUND_FACTOR: u64 = 4;
 

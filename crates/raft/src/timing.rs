@@ -1,4 +1,4 @@
-//! All timeouts of elections and heartbeats. They depend on each other, as the assertions at the end show.
+//! The timeouts of elections and heartbeats. They depend on each other, as the assertions at the end show.
 //!
 //! Unless its group is idle, a leader sends a heartbeat every 80 ms. Each one starts a *lease* of 200 ms on a follower,
 //! in which it votes for no other node. So the leader may answer reads for 150 ms after sending a heartbeat that a
@@ -35,18 +35,19 @@ pub const HEARTBEAT_INTERVAL: Scaled = Scaled(80);
 /// A group that leaves heartbeats to its node still sends one in this many itself.
 pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
 
-/// A group without new entries for this long is idle: its node sends no heartbeats in between.
+/// A group without new entries for this long is idle: its node sends no heartbeats between the group's own.
 pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
 
 /// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
 pub(crate) const IDLE_PAUSE: Scaled = Scaled((OWN_HEARTBEAT_ONE_IN - 1) * HEARTBEAT_INTERVAL.0);
 
-/// How long a node votes for no other node after it has heard its leader.
+/// How long a node votes for no other node after it has heard its leader, except in a transfer of leadership.
 pub const LEADER_LEASE: Scaled = Scaled(200);
 
 /// For this long after it sent a heartbeat that a majority has accepted, a leader answers reads without asking again.
 pub(crate) const LEADERSHIP_PROOF_TTL: Scaled = Scaled(150);
-/// A follower that has heard nothing from its leader for this long starts an election.
+/// A follower that has heard nothing from its leader for this long starts an election. It waits longer in an idle group
+/// or on a busy machine, and less long if the leader's connection is closed.
 pub const ELECTION_TIMEOUT: Scaled = Scaled(320);
 
 /// The pause between the candidates for one election: long enough for the first one to win.
@@ -66,18 +67,19 @@ pub(crate) const MAX_TAKEOVER: Scaled = Scaled(5_000);
 pub const MAX_ROUND_TRIP: Scaled = Scaled(600);
 
 /// A leader accepts writes for this long after it sent the last heartbeat that a majority answered. During this time it
-/// votes for no other node.
+/// votes for no other node, except in a transfer of leadership.
 pub const QUORUM_LEASE: Scaled = Scaled(1_400);
 
-/// A leader steps down if its entries have reached no majority for this long, although its heartbeats do.
+/// A leader steps down if its entries have reached no majority for this long, although its heartbeats do, provided that
+/// the other voters can replace it.
 pub(crate) const STALL_LIMIT: Scaled = Scaled(5_000);
 
 /// A commit of this many bytes at once shows that large packets get through. A new connection transfers less in small
 /// packets.
 pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
 
-/// A leader that has stepped down does not run again for this long. The others first have to notice that it is gone,
-/// also on busy machines, and may need several rounds.
+/// A leader that has stepped down does not run again for this long, unless it hears another leader meanwhile. The
+/// others first have to notice that it is gone, also on busy machines, and may need several rounds.
 pub(crate) const STEP_DOWN_PAUSE: Scaled = Scaled(5_000);
 
 /// How long a candidate waits for votes in the first round. Each further round is twice as long, up to `MAX_DOUBLINGS`

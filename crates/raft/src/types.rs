@@ -18,8 +18,8 @@ pub(crate) const SKIPPED_TERMS: u64 = 1_000;
 
 /// The payload of a log entry: an encoded [`zonemq_queue::command::Batch`], see `storage/entry.rs`.
 ///
-/// The leader encodes it once. The same bytes are stored in the log, sent to the followers and kept in memory; they are
-/// decoded only to be applied.
+/// The leader encodes it once. The same bytes are stored in the log, sent to the followers and kept in memory;
+/// replication does not decode them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Payload(pub(crate) Bytes);
 

@@ -2,8 +2,8 @@
 //! receive then follows the send into the log, instead of beginning after its commit.
 //!
 //! A receive in the log cannot be taken back, so that receiver depends on this group until the commit, and misses the
-//! messages of other partitions. Each queue therefore has one announcement at a time, for one receiver, and a group that
-//! has stalled makes none.
+//! messages of other partitions. Each queue therefore has one announcement at a time, for one receiver, and a group
+//! that has stalled makes none for a minute.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Tracks the progress of the [channels](zonemq_queue::channels) that carry messages from this group to others.
 //!
-//! A reply waits here until the messages of its request have arrived, so that a client can publish and then receive, as
-//! with a single group. Items in a channel are numbered, and arrive in order. An item that the receiving group refuses
-//! may be *passed on* into another channel, for example to a dead-letter queue, and the reply then waits for that
-//! channel too.
+//! A reply waits here, for a limited time, until the messages of its request have arrived, so that a client can publish
+//! and then receive, as with a single group. Items in a channel are numbered, and arrive in order. An item that the
+//! receiving group refuses may be *passed on* into another channel, for example to a dead-letter queue, and the reply
+//! then waits for that channel too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,8 @@ use crate::mistakes::{Mistake, Mistakes};
 /// A position in each channel, by receiving group: the number after the last item that a request waits for.
 type Ends = BTreeMap<GroupId, u64>;
 
-/// A reply waits no longer than this, and a channel whose delivery takes longer is stalled.
+/// The longest time that a reply waits for its messages to arrive. A channel that has items and makes no progress for
+/// this long is *stalled*: replies do not wait for it.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a change of a spread queue waits until all partitions have a copy of it. This is enough for an election.
@@ -100,7 +101,7 @@ impl Arrivals {
         passed_on
     }
 
-    /// Waits until the items before these numbers have arrived, except in channels that are stalled.
+    /// Waits up to [`LONGEST_WAIT`] until the items before `ends` have arrived, except in channels that are stalled.
     pub(super) async fn wait_for(&self, ends: &Ends) {
         let all = async {
             let is_stalled = |_, now: &Progress| now.is_stalled;

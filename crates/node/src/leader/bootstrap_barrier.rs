@@ -25,8 +25,8 @@ impl BootstrapBarrier {
         (sender, BootstrapBarrier(barrier))
     }
 
-    /// In a new cluster, waits until the rules version is settled. Once a queue exists, new rules are held back to
-    /// allow a downgrade.
+    /// In a new cluster, waits until the rules version is settled, for at most [`MAX_WAIT`] plus [`MAX_UPGRADE_WAIT`].
+    /// Once a queue exists, new rules are held back to allow a downgrade.
     pub(crate) async fn wait(&self, group: &Group) {
         if group.read(State::is_new) {
             let mut barrier = self.0.clone();

@@ -1,7 +1,7 @@
 //! Drives message move tasks: while this node leads, it proposes their next steps. Such a task, from
 //! `StartMessageMoveTask`, moves messages out of a dead-letter queue.
 //!
-//! The state machine decides how many messages a step moves. So an extra step of a former leader moves nothing.
+//! The state machine decides how many messages a step moves. So an extra step of a former leader does no harm.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use zonemq_raft::{Group, Leadership, ProposeError};
 use super::service::LeaderService;
 use crate::leader::request_ids::Session;
 
-/// Pause between steps of a task with a rate limit.
+/// The interval between steps that fail or move nothing, for example because a task has reached its rate limit.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Pause between checks for tasks that were started at an earlier leader.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);

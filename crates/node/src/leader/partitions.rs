@@ -100,9 +100,9 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Executes a command that changes a queue, and waits until all partitions have a copy of the change. If it fails
-    /// while an earlier change is still on its way, it may be that change's retry. Its error would read as "already
-    /// done", so it waits too.
+    /// Executes a command that changes a queue, and waits until all partitions have a copy of the change. After a
+    /// timeout, the reply is `CopiesPending`. A command that fails while an earlier change of the queue is still on its
+    /// way may be the retry of that change. The client would read its error as "already done", so that reply waits too.
     pub(super) async fn change_queue(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
         let queue = request.command.queue().cloned();
         let is_move = matches!(request.command, Command::StartMessageMoveTask { .. });
@@ -179,6 +179,7 @@ impl LeaderService {
     }
 
     /// Waits until the messages for a queue, or for some of its message groups, have left the channels of this group.
+    /// Without message `groups`, as for a purge, it skips channels to groups whose disks are full.
     pub(super) async fn await_channels(
         &self,
         queue: &QueueKey,

@@ -13,9 +13,11 @@ use zonemq_queue::time::Seconds;
 pub(crate) enum LeaderRequest {
     /// Execute a command. Boxed, since it passes through several futures, each of which is as large as its content.
     Execute(Box<Request>),
-    /// Wait until the queue may have a message: a long poll before rules 11.
+    /// Wait until the queue may have a message, without receiving it. The router uses this for spread queues, and for
+    /// long polls while the rules version does not allow `LongPoll`.
     Wait(Box<WaitingReceiver>),
-    /// Execute a command, and record its caller. Since rules 2.
+    /// Execute a command for a caller, who is checked against the policies, and recorded if the command changes queues.
+    /// Since rules 2.
     ExecuteFor(Box<Requester>, Box<Request>),
     /// Check what a command requires of the queues of this group, without executing it. Only in clusters with queue
     /// groups.

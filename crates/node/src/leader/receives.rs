@@ -1,9 +1,9 @@
 //! Executes receives at the leader.
 //!
-//! A receive that would find nothing costs no log entry, but only a confirmed leader may answer that a queue is empty.
-//! A long poll waits, and is proposed in the same entry as the send that it waited for, so the message arrives after
-//! one commit. A receiver of a spread queue waits for many partitions at once, so no single leader may propose its
-//! receive. It gets an [announcement](super::announcements) instead.
+//! A receive that would find nothing usually costs no log entry, but only a confirmed leader may answer that a queue is
+//! empty. A long poll waits, and if possible is proposed in the same entry as the send that it waited for, so the
+//! message arrives after one commit. A receiver of a spread queue waits for many partitions at once, so no single
+//! leader may propose its receive. It gets an [announcement](super::announcements) instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,8 @@ use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
 use crate::body_memory::{Reservation, SMALL_BYTES};
 
-/// The most receivers that one send or publish considers. Others are woken after its commit.
+/// The most waiting receivers that one send or publish takes off their lists, in order to propose their receives in its
+/// own entry. Further receivers are woken after its commit.
 const MAX_OFFERS: usize = 128;
 /// A long poll that has already waited this long may be a retry: nodes and routers pause longer before they retry at
 /// one leader.

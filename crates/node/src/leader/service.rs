@@ -82,7 +82,8 @@ pub(crate) struct LeaderService {
 }
 
 impl LeaderService {
-    /// Executes a request, and counts the messages in it. Fails as soon as this node does not lead any more.
+    /// Executes a request, and counts the messages in it. Fails if the request needs the leader, and this node does not
+    /// lead or stops leading.
     pub(crate) async fn serve(
         &self,
         mut request: LeaderRequest,
@@ -211,7 +212,8 @@ impl LeaderService {
             && !self.is_cut_off_from_change()
     }
 
-    /// Whether sends are rejected if this node leads. If its own log runs out of space, they are at once.
+    /// Whether sends are rejected if this node leads. A full log on this node counts at once, without waiting for the
+    /// next check of the disks.
     pub(crate) fn refuses_sends(&self) -> bool {
         match self.cluster_group {
             None => self.disk_monitor.are_sends_refused(true),
@@ -402,7 +404,8 @@ impl LeaderService {
         }
     }
 
-    /// Encrypts the messages in a command, and proposes it together with the receives that wait for them.
+    /// Encrypts the messages in a command where encryption applies, and proposes it together with the receives that
+    /// wait for them.
     async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
             return Ok(Err(why.into()));

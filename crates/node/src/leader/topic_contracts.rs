@@ -16,7 +16,8 @@ use zonemq_world::{AnyWorld, World};
 const MAX_CONCURRENT: usize = 4;
 /// The number of recent violations that are kept for each topic.
 const MAX_RECORDED: usize = 10;
-/// Limit of topics with recorded violations. Those of further topics are not counted.
+/// The most topics with recorded violations. Messages of further topics are validated, but their violations are not
+/// recorded.
 const MAX_TOPICS: usize = 10_000;
 
 /// Validates messages, and records violations while this node leads. Clones share the records.

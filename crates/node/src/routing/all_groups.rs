@@ -10,8 +10,8 @@ use super::router::{Router, Unavailable};
 use crate::leader::service::LeaderService;
 
 impl Router {
-    /// Executes a listing in all groups, and merges their pages. It fails if one group does not answer: a tool would
-    /// take an incomplete list for the truth, and create the missing queues again.
+    /// Executes a listing in each group that holds queues, and merges their pages. It fails if one group does not
+    /// answer: a tool would take an incomplete list for the truth, and create the missing queues again.
     pub(super) async fn list(
         &self,
         command: &Command,
@@ -49,7 +49,8 @@ impl Router {
             .try_for_each(|it| it.map(drop))
     }
 
-    /// Waits until this node's replica of a group has applied all that was committed before.
+    /// Waits until this node's replica of a group has applied all that was committed before this call. Fails if the
+    /// leader does not answer, or the replica does not catch up, within the request timeout.
     pub(crate) async fn until_current(&self, service: &LeaderService) -> Result<(), Unavailable> {
         let route = self.groups.route(GroupId(service.group.id().0));
         let index = self.catch_up(route, 0).await?;
@@ -59,7 +60,7 @@ impl Router {
         applied.await.map_err(|_| is_behind())
     }
 
-    /// Waits until this node's replica of the cluster's own group has applied all that was committed before.
+    /// Like [`until_current`](Self::until_current), for the cluster's own group.
     pub(crate) async fn until_cluster_is_current(&self) -> Result<(), Unavailable> {
         self.until_current(self.groups.of_cluster()).await
     }

@@ -1,9 +1,9 @@
 //! Finds the *crowded* queue groups, which sends to a [spread queue](zonemq_queue::spread) avoid, so that no node fills
 //! up before the others.
 //!
-//! A group is crowded if its fullest node has less than half of the spare disk space of the best group, or stores more
-//! than 1.1 times the messages of the emptiest group's fullest node, plus 200. If that node has 1,000 messages, a group
-//! with a node that has more than 1,300 is crowded.
+//! A group is judged by its fullest node. It is crowded if it has less than half as much spare disk space (counted up
+//! to 8 GiB) as the group with the most. It is also crowded if it stores more than 1.1 times the messages of the
+//! emptiest group with enough space, plus 200: if that group's fullest node has 1,000 messages, the limit is 1,300.
 
 use std::collections::{BTreeMap, BTreeSet};
 

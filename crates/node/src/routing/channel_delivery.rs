@@ -26,14 +26,14 @@ use crate::leader::service::LeaderService;
 
 /// The pause after a failed delivery.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// If the other group has accepted all items, the acknowledgement is delayed by this time, so that it also covers the
-/// next deliveries. No client waits for it.
+/// If the other group has accepted all items, and none of them changes a spread queue, the acknowledgement is delayed
+/// by this time, so that it also covers the next deliveries. No client waits for it.
 const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(100);
 /// How long a channel waits for a node with a readable copy of a published message, before it skips that message.
 const UNREADABLE_TIMEOUT: Duration = Duration::from_mins(1);
-/// How long a channel waits for a readable copy of any other message, which then returns to its source queue. A
-/// returned dead letter keeps all others in that queue until the next search, so a short read error must not cause a
-/// return.
+/// How long a channel waits for a readable copy of a message that was not published, such as a dead letter. The message
+/// then returns to its source queue. After such a return, that queue moves no dead letters until
+/// [`find_missing_queues`] runs again, so a short read error must not cause one.
 const UNREADABLE_LETTER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two searches for dead-letter queues that have refused a letter.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
@@ -104,8 +104,8 @@ struct DelayedAcknowledgement {
 }
 
 impl Channel<'_> {
-    /// Delivers the items of the channel, one delivery at a time. The size limit doubles after a quick delivery and
-    /// halves after a slow one, because no client's request can overtake a delivery.
+    /// Delivers the items of the channel, one delivery at a time. After a quick delivery, the size limit is at least
+    /// twice its size. After a slow one, it is half its size, because no client's request can overtake a delivery.
     async fn run(&self) {
         let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
         let mut last_progress = Instant::now();
@@ -170,8 +170,8 @@ impl Channel<'_> {
         }
     }
 
-    /// Runs beside a delivery. Tells all nodes that this group's channels lag, and then marks the channel as stalled,
-    /// which releases the replies that wait for it.
+    /// Runs beside a delivery. Tells the other nodes if this group's channels lag. After [`LONGEST_WAIT`] without
+    /// progress, marks the channel as stalled, which releases the replies that wait for it.
     async fn report_lag(&self, last_progress: Instant) -> Infallible {
         self.router.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT / 2).await;
@@ -181,8 +181,8 @@ impl Channel<'_> {
         std::future::pending().await
     }
 
-    /// Reads the bodies, and makes one delivery. Returns the answer if its acknowledgement can wait, and otherwise
-    /// commits that.
+    /// Reads the bodies, and makes one delivery. Returns the other group's answer if the acknowledgement can wait.
+    /// Otherwise commits the acknowledgement, and returns `None`.
     async fn deliver(
         &self,
         delivery: Delivery<ContentLocation>,

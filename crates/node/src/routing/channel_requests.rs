@@ -65,8 +65,9 @@ impl Router {
         }
     }
 
-    /// Waits until the earlier messages for the command's queue have left the channels of all groups. Groups that this
-    /// node cannot reach are skipped, so that they do not block the queue.
+    /// Waits until the earlier messages for the command's queue have left the channels: for a purge those of all groups
+    /// with queues, and for a send those of the lagging groups. Groups that this node cannot reach are skipped, so that
+    /// they do not block the queue.
     pub(super) async fn await_channels(&self, command: &Command) -> Result<(), Unavailable> {
         let (queue, routes, groups) = match command {
             Command::SendMessages { queue, messages } => {
@@ -93,7 +94,8 @@ impl Router {
     }
 
     /// Waits until the messages for a queue, or for some of its message `groups`, have left the channels of the Raft
-    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it.
+    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it. Returns at once if
+    /// the cluster's rules version has no request for this wait.
     pub(super) async fn await_channels_of(
         &self,
         route: &Route,

@@ -22,8 +22,8 @@ type SendResult = Result<SentMessage, CommandError>;
 
 impl Partitions<'_> {
     /// Splits a batch by owner, and sends the parts. The batch fails as a whole if a partition is unavailable, since
-    /// SDKs do not retry single entries. No part is sent while a needed partition is known to be down, because the
-    /// accepted parts would be deduplicated for only five minutes.
+    /// SDKs do not retry single entries. If there are several parts, none is sent while a needed partition is known to
+    /// be down, because the accepted parts would be deduplicated for only five minutes.
     pub(super) async fn send_to_owners(
         self,
         command: &Command,
@@ -80,8 +80,8 @@ impl Partitions<'_> {
     }
 
     /// Sends each part of a batch to its owner. Under overload, one partition may accept its part while another
-    /// refuses, and the client would send all parts again. So refused parts are retried here, and new batches with
-    /// several parts are refused meanwhile.
+    /// refuses, and the client would send all parts again. So refused parts are retried here, for up to half of the
+    /// request timeout, and new batches with several parts are refused meanwhile.
     async fn send_parts(
         self,
         parts: &[(&Route, Vec<NewMessage>)],

@@ -145,7 +145,7 @@ impl Groups {
         &self.routes
     }
 
-    /// Whether each queue group has just reported a leader with a majority.
+    /// Whether each queue group has a [current report](Route::current_report) of a leader with a majority.
     pub(crate) fn have_leaders(&self) -> bool {
         self.queue_groups()
             .iter()
@@ -170,7 +170,7 @@ impl Groups {
         first.is_some_and(|voters| nodes.len() >= 2 * voters.len())
     }
 
-    /// The number of spread queues, according to the replica on this node that knows most.
+    /// The number of spread queues, according to the replica on this node that knows the most of them.
     pub(crate) fn spread_queues(&self) -> usize {
         let counts = self.replicas().map(|it| it.group.read(State::spread_count));
         counts.max().unwrap_or(0)

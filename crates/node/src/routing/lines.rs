@@ -1,9 +1,10 @@
 //! The long polls of [spread queues](zonemq_queue::spread) that wait on this node.
 //!
-//! All receivers of one queue form a *line*, and share one waiting task for each partition. So 1,000 receivers of a
-//! queue with 8 partitions cause 8 requests to leaders. While a line exists, each partition is either in the list of
-//! those that may have a message, or its task is waiting for one. A receiver that finds a partition empty hands it back
-//! to the task.
+//! The receivers that wait here for one queue form a *line*, and share one waiting task for each partition. So while
+//! 1,000 receivers wait for a queue with 8 partitions, at most 8 requests wait at leaders. Each receiver still sends
+//! its own receives: one when it arrives, and one for each partition that it is woken for. While a line exists, each
+//! partition is either in the list of those that may have a message, or its task is waiting for one. A receiver that
+//! finds a partition empty hands it back to the task.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};

@@ -44,8 +44,8 @@ impl<'r> Partitions<'r> {
         all.map(|group| groups.route(group))
     }
 
-    /// The partitions whose leader this node reaches, or all if it reaches none. Each call rotates the list to another
-    /// start.
+    /// The partitions whose leader this node reaches, or all if it reaches none. The list is rotated, so that
+    /// successive calls begin with all partitions about equally often.
     pub(super) fn in_turn(self) -> Vec<&'r Route> {
         let serving = self.all().filter(|it| self.router.groups.reaches(it));
         let mut routes: Vec<&Route> = serving.collect();
@@ -59,8 +59,9 @@ impl<'r> Partitions<'r> {
         routes
     }
 
-    /// Executes a command in one partition. The reply is `QueueDoesNotExist` only if the queue is gone. Until then the
-    /// request keeps its partition and its id, since an earlier attempt may still take effect.
+    /// Executes a command in one partition. The reply is `QueueDoesNotExist` only if the queue is gone. If only the
+    /// partition is missing, the command is repeated there until the request timeout, under the same id, since an
+    /// earlier attempt may still take effect.
     pub(super) async fn attempt(
         self,
         route: &Route,
@@ -91,8 +92,9 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// Like [`attempt`](Self::attempt), for a request that another partition could serve. It fails as soon as the group
-    /// is known to have lost its majority, so that the client's next attempt goes elsewhere.
+    /// Like [`attempt`](Self::attempt), for a request that another partition could serve. It fails early if the group
+    /// is known to have lost its majority while this node reaches another partition, so that the client's next attempt
+    /// goes elsewhere.
     pub(super) async fn attempt_while_served(
         self,
         route: &Route,
@@ -124,8 +126,9 @@ impl<'r> Partitions<'r> {
         }
     }
 
-    /// Waits until this node reaches all of these partitions, and fails if one of them has no disk space. So a batch
-    /// that needs several partitions changes none of them while one is known to be down.
+    /// Waits until this node reaches all of these partitions, and fails after the request timeout. The reply is
+    /// `StorageFull` if one of them has last reported that it refuses sends. So a batch that needs several partitions
+    /// changes none of them while one is known to be down.
     pub(super) async fn until_all_take_sends(
         self,
         routes: &[&Route],
@@ -164,8 +167,8 @@ impl<'r> Partitions<'r> {
         done(self.attempt(route, command).await?)
     }
 
-    /// Executes a command in each of these partitions, and merges the outcomes. Any error replaces them. `None` without
-    /// `routes`.
+    /// Executes a command in each of these partitions, and merges the outcomes. If a partition replies with an error,
+    /// that is the result. Returns `None` if `routes` is empty.
     pub(super) async fn execute_in(
         self,
         routes: impl Iterator<Item = &'r Route>,

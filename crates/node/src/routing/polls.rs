@@ -1,6 +1,7 @@
 //! Receives from a [spread queue](zonemq_queue::spread), whose messages are divided among partitions in several groups.
-//! A receiver first tries one partition, which checks its permission. A short poll then asks all others. A long poll
-//! waits on this node, which keeps one `Wait` request per partition for all its receivers (`lines.rs`).
+//! A receiver first tries one partition, which checks its permission. If it finds no message there, a short poll asks
+//! the other partitions. A long poll waits on this node, which keeps one `Wait` request per partition for all its
+//! receivers (`lines.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,9 +26,10 @@ use crate::leader::protocol::LeaderReply;
 
 /// How long a `Wait` request stays at a partition's leader before it is renewed.
 const WAIT_TIME: Seconds = Seconds(20);
-/// The least time from the start of one `Wait` request to the start of the next.
+/// The least time from the start of a `Wait` request that has failed or found nothing to the start of the next one.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// A short poll ignores partitions that take longer than this to answer.
+/// How long a short poll waits for the other partitions to say whether they may have a message, after its first
+/// partition had none.
 const SHORT_POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Resolves when a partition may have a message.
@@ -43,7 +45,8 @@ async fn until_ready(router: Router, queue: QueueKey, group: GroupId) {
 }
 
 impl Router {
-    /// Whether a partition may have a message, after waiting up to `wait_time` for one. This writes no log entry.
+    /// Whether a partition may have a message, after waiting up to `wait_time` for one. `false` if the request fails.
+    /// This writes no log entry.
     async fn may_have_message(&self, route: &Route, queue: &QueueKey, wait_time: Seconds) -> bool {
         let routed = RoutedRequest::Wait {
             queue,
@@ -194,8 +197,8 @@ impl<'r> Partitions<'r> {
             // Boxed, since most of the time is spent waiting.
             let tried = Box::pin(self.try_partition(router.groups.route(group), command)).await;
             if let Ok(Some(reply)) = tried {
-                // Dropping `place` wakes a second receiver. The number doubles, so a backlog soon keeps all of them
-                // busy.
+                // Wake one receiver here, and a second one by dropping `place`. So the number of active receivers
+                // doubles with each round of successful receives, and a backlog soon keeps all of them busy.
                 place.wake_another();
                 return Ok(reply);
             }

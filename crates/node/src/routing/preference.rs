@@ -33,13 +33,14 @@ pub(super) enum Distance {
 pub(super) struct Preference(Distance, usize);
 
 impl Preference {
-    /// A partition on [crowded](super::balance) nodes gets sends only while all others are busy.
+    /// The rank of a partition on [crowded](super::balance) nodes. It loses to every partition that is neither crowded
+    /// nor busy.
     pub(super) fn of_crowded(open_requests: usize) -> Preference {
         Preference(Distance::Far, open_requests + BUSY_REQUESTS)
     }
 
-    /// The rank of a partition that is not crowded. A busy one counts as far, so under load all get the same number of
-    /// open requests.
+    /// The rank of a partition that is not crowded. A busy one counts as far, so under load all get about the same
+    /// number of open requests.
     pub(super) fn of(open_requests: usize, distance: impl FnOnce() -> Distance) -> Preference {
         let is_busy = open_requests >= BUSY_REQUESTS;
         Preference(
@@ -54,8 +55,8 @@ impl Router {
     pub(super) fn crowded_groups(&self, queue: &QueueKey) -> BTreeSet<u32> {
         let estimate = |route: &Route| {
             let report = route.current_report()?;
-            // A report is up to a second old, so add this node's sends since then, unless a local replica shows that
-            // they were consumed.
+            // A report can be up to `REPORT_TTL` old, so add this node's sends since then. If there is a local replica,
+            // add no more than the queue's visible messages there: the others were consumed.
             let waiting = route.local_service().map_or(u64::MAX, |it| {
                 it.group.read(|state| state.visible_messages(queue))
             });

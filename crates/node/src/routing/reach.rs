@@ -121,7 +121,8 @@ impl Groups {
             .send_if_modified(|it| it.take().is_some());
     }
 
-    /// Sends a report at once if a group that this node leads has begun to lag.
+    /// Sends a report at once if a group that this node leads has begun to lag, provided that the cluster's rules
+    /// version has reports of lag.
     pub(crate) fn announce_lag(&self, led: &LeaderService) {
         let id = led.group.id().0;
         let is_known = self

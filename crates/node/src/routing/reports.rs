@@ -175,12 +175,12 @@ impl Reports {
         self.started.elapsed() >= REPORT_TTL
     }
 
-    /// Whether another node has just reported.
+    /// Whether another node has reported within [`REPORT_TTL`].
     pub(crate) fn hears_peers(&self) -> bool {
         self.disks().keys().any(|node| *node != self.me)
     }
 
-    /// The disks of the nodes that have just reported.
+    /// The disks of the nodes that have reported within [`REPORT_TTL`].
     pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
         let heard = self.heard.lock();
         let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);

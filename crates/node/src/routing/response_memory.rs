@@ -26,7 +26,7 @@ impl Router {
     }
 
     /// The size of the response that the replicas on this node predict for a receive, or `None` if it is small or
-    /// unknown.
+    /// unknown, or if this node is short of memory.
     pub(super) fn large_response(&self, queue: &QueueKey, max_messages: u64) -> Option<u64> {
         let bytes_in = |group: &zonemq_raft::Group| {
             group.read(|state| state.next_receive_bytes(queue, max_messages))

@@ -22,7 +22,8 @@ use crate::leader::protocol::{LeaderReply, LeaderRequest};
 const SLOW_ATTEMPT: Duration = Duration::from_millis(500);
 
 impl Router {
-    /// Retries until there is a reply.
+    /// Retries until there is a reply. Fails after the request timeout, plus the remaining wait time of a waiting
+    /// receive.
     pub(super) async fn retry_until_reply(
         &self,
         route: &Route,

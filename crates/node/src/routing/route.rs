@@ -16,7 +16,7 @@ use zonemq_wal::RecoveredGroup;
 use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 
-/// How long a report counts as current. Nodes report once a second.
+/// How long a report counts as current. Nodes report once a second, and sooner if they have news.
 pub(crate) const REPORT_TTL: Duration = Duration::from_secs(3);
 
 /// The report that the leader of a queue group sends to all nodes while it has a majority. It is part of the format on
@@ -30,7 +30,7 @@ pub(crate) struct GroupReport {
     pub(crate) members: GroupMembers,
     /// The revision of the placement (the wanted voters of all groups), if the committed members match it.
     pub(crate) settled_at: Option<u64>,
-    /// Members that do not answer, or lack entries that were committed a second ago.
+    /// Members that do not answer, or lack entries that were committed at least a second ago.
     pub(crate) behind: BTreeSet<u64>,
     pub(crate) messages: u64,
     pub(crate) refuses_sends: bool,
@@ -146,14 +146,15 @@ impl Route {
         Some(self.report.borrow().as_ref()?.1.clone())
     }
 
-    /// The report of a leader that had a majority a moment ago.
+    /// The latest report, if it has arrived within [`REPORT_TTL`]. Its leader had a majority then.
     pub(crate) fn current_report(&self) -> Option<Arc<GroupReport>> {
         let latest = self.report.borrow();
         let (at, report) = latest.as_ref()?;
         (at.elapsed() < REPORT_TTL).then(|| report.clone())
     }
 
-    /// Keeps a report unless a later leader has just sent one. Terms can go back only by a recovery.
+    /// Stores a report, unless the current report has a higher term. An expired report is replaced whatever its term,
+    /// because a recovery can set terms back.
     pub(crate) fn store(&self, report: GroupReport) {
         if self
             .current_report()

@@ -43,7 +43,8 @@ const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
 /// detailed error comes first.
 const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 
-/// There was no reply before the deadline. The request may still take effect.
+/// The request has no reply that the client could rely on, usually because its deadline has passed. The request may
+/// still take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub(crate) struct Unavailable {
@@ -418,7 +419,7 @@ impl Router {
             .await
     }
 
-    /// Retries a request that does not wait for messages until there is a reply.
+    /// Retries a request that does not wait for messages until there is a reply, or the request timeout has passed.
     pub(super) async fn until_done(
         &self,
         route: &Route,
@@ -430,8 +431,8 @@ impl Router {
         }
     }
 
-    /// Has the leader of a group [catch up](crate::leader::protocol::LeaderRequest::CatchUp) with an entry of the cluster's own group. Returns
-    /// the last entry that it has applied in its group.
+    /// Has the leader of a group [catch up](crate::leader::protocol::LeaderRequest::CatchUp) with an entry of the
+    /// cluster's own group. Returns the index of the last entry that the leader has applied in the group of `route`.
     pub(super) async fn catch_up(&self, route: &Route, index: u64) -> Result<u64, Unavailable> {
         match self
             .retry_until_reply(route, &RoutedRequest::CatchUp(index))
@@ -459,8 +460,9 @@ pub(super) fn has_stored(reply: &Reply) -> bool {
     matches!(reply, Ok(Outcome::Sent(each)) if each.iter().any(Result::is_ok))
 }
 
-/// Whether a receiver should wait before its first attempt: it allows waiting, and no message is known here.
-/// Unauthorized receivers are rejected without waiting.
+/// Whether a receiver should wait before its first attempt: it names a wait time and no attempt id, and this node has a
+/// replica that knows of no visible message. A receiver that the replica's policies deny does not wait, so that it is
+/// rejected at once.
 fn should_wait_first(route: &Route, command: &Command, requester: Option<&Requester>) -> bool {
     let Command::ReceiveMessages {
         queue,

@@ -263,8 +263,8 @@ impl Partitions<'_> {
         done(self.attempt_while_served(route, command).await?)
     }
 
-    /// Purges all partitions. The home is purged last, which starts the cooldown, so the retry of a failed purge
-    /// repeats all of it.
+    /// Purges all partitions. Purging the home starts the cooldown, so the home comes last if the rules version allows
+    /// that. Then the retry of a failed purge repeats all of it.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
         let router = self.router;
         // Under earlier rules, the home may not be able to check the cooldown without purging.
@@ -301,7 +301,7 @@ impl Partitions<'_> {
     }
 
     /// Deletes the queue at its home, which tells the partitions. That notice may wait behind messages for a group
-    /// whose disks are full, so the partitions are then purged to free space.
+    /// whose disks are full. So if the notice is late, the partitions are purged to free space.
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
         let reply = self
             .router

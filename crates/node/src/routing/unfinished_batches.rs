@@ -8,10 +8,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
-/// The pause before such a part is repeated.
+/// The pause before a refused part of a batch is sent again.
 pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
 
-/// For each queue, the time by which the latest retry has been admitted to the leader's backlog, or refused again.
+/// For each queue, the time until which new batches are refused: two pauses after a part was last refused. By then, its
+/// retry has usually been admitted or refused again.
 #[derive(Debug, Default)]
 pub(super) struct UnfinishedBatches(Mutex<BTreeMap<QueueKey, Instant>>);
 

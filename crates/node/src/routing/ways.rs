@@ -54,7 +54,7 @@ impl Ways {
         neighbour.ways = dated.collect();
     }
 
-    /// Whether a node has just answered this one.
+    /// Whether `node` has answered a report of this node within [`ANSWER_TTL`].
     pub(super) fn answers(&self, node: u64, now: Instant) -> bool {
         let answered_at = self.0.get(&node).and_then(|it| it.answered_at);
         answered_at.is_some_and(|at| now < at + ANSWER_TTL)

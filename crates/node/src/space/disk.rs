@@ -23,7 +23,8 @@ use super::memory::MemoryMonitor;
 
 /// The longest and the shortest pause between checks of free space.
 pub(crate) const CHECK_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_millis(100)];
-/// The assumed highest write rate, about 1 GiB a second. A disk is checked again before it could be full at that rate.
+/// The assumed highest write rate, about 1 GiB a second. A disk is checked again before it could be full at that rate,
+/// as far as [`CHECK_PAUSES`] allows.
 const MAX_BYTES_PER_MILLISECOND: u64 = 1 << 20;
 /// The log segments in the reserve: for the entries that delete a backlog, and for preallocated segments.
 const RESERVED_SEGMENTS: u64 = 4;
@@ -35,7 +36,6 @@ const SNAPSHOT_MESSAGE_BYTES: u64 = 130;
 /// A rejected client waits at most this long to learn which disks are full.
 const DECISION_TIMEOUT: Duration = Duration::from_millis(500);
 /// While disks are full, a snapshot is taken whenever one in this many messages has been deleted, to free their space.
-/// Each of these snapshots is smaller than the one before.
 const SNAPSHOT_FRACTION: u64 = 8;
 /// While disks are full and few messages are deleted, the time between snapshots. A second is added for every 10,000
 /// messages.
@@ -69,7 +69,7 @@ pub(crate) struct DiskMonitor {
     pub(crate) decision: watch::Sender<LeaderDecision>,
     /// Wakes the task that updates `decision`.
     pub(crate) refresh: Arc<Notify>,
-    /// Whether any node has just reported a full disk. Only nodes with queue groups report.
+    /// Whether the current report of any node shows a full disk. Only nodes with queue groups report.
     pub(crate) is_any_full: watch::Sender<bool>,
     log: Arc<Stats>,
 }

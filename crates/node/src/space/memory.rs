@@ -20,8 +20,8 @@ use zonemq_raft::{Group, GroupId};
 
 use super::memory_levels::Levels;
 
-/// The range of the limit for the bytes of one receive. From its end on, ten of the largest messages fit, and no limit
-/// is set.
+/// The range of the limit for the bytes of one receive. Ten of the largest messages fit into 11 MiB, so if a receive
+/// may take that much, no limit is set.
 const RECEIVE_BYTES: Range<u32> = 2 << 20..11 << 20;
 /// The size of ten messages of 256 KiB. Spare memory raises the limit of a receive no further, since XML can make a
 /// response six times as large.

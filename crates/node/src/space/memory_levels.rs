@@ -1,9 +1,19 @@
 //! Decides from the memory use of each node who should lead, which followers are paused, and which queues are refused.
 //!
 //! A node's *level* is its memory use in percent of its [capacity](crate::memory_budget::MemoryBudget::capacity_bytes).
-//! From 60 % on, a leader hands over to a much emptier node. From 80 % on, a group refuses sends, first to its largest
-//! queues ([`Thresholds`]). A follower is paused if the state would exceed its capacity, and it is much fuller than the
-//! leader. A follower that is needed for the majority is paused only if it would run out of memory.
+//! From 60 % on, a leader hands over to a much emptier node.
+//!
+//! A group's level is that of the fullest node in its emptiest responding majority, or the leader's if that is higher.
+//! A leader that can hand over counts 50 points less. With nodes at 40, 70 and 90 %, of which the first leads, the
+//! group's level is 70 %. From 80 % on, the group slows down or refuses sends, first those to its largest queues
+//! ([`Thresholds`]).
+//!
+//! A *paused* follower gets heartbeats, but neither entries nor snapshots, so its state stops growing. A follower is
+//! paused if the state would exceed its capacity, and it is much fuller than the leader. A follower that is needed for
+//! the majority is paused only if it would run out of memory.
+//!
+//! The invariant is that no level refuses a receive, a delete or a purge, or pauses the leader itself. So a group that
+//! has a majority can always free memory.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +49,7 @@ pub(crate) struct Level {
     pub(crate) held: u64,
 }
 
-/// The levels of all nodes. Releases without a budget count as empty.
+/// The levels of all nodes. A node that reports no memory budget, as earlier releases do, has the level 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Levels(pub(crate) BTreeMap<u64, Level>);
 
@@ -88,7 +98,7 @@ impl Levels {
     }
 
     /// The level by which a group refuses sends: that of the fullest node in the emptiest responding majority, or the
-    /// leader's if that is higher.
+    /// leader's if that is higher. A leader that can hand over counts [`HAND_OVER_MARGIN`] points less.
     pub(crate) fn of_group(
         &self,
         leader: Option<u64>,

@@ -16,7 +16,7 @@ use zonemq_queue::time::Millis;
 
 use crate::memory_budget::MemoryBudget;
 
-/// How long a send waits.
+/// How long a send waits, unless a quarter of the request timeout is shorter.
 const SEND_DELAY: Duration = Duration::from_secs(1);
 /// How long after a receive a queue counts as being consumed.
 const CONSUMED_MILLIS: u64 = 60_000;

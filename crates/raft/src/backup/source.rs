@@ -86,8 +86,8 @@ impl BackupSource {
         })
     }
 
-    /// Captures a state with everything that was committed before this call, in place of an earlier one, and holds the
-    /// channels of the group for some seconds. Fails unless the node leads the group.
+    /// Captures a state with everything that was committed before this call, and holds the channels of the group for
+    /// some seconds. It replaces any state that this source has captured before. Fails unless the node leads the group.
     pub async fn capture(&mut self) -> Result<Captured, SourceError> {
         Ok(codec::decode(&self.order(Order::Capture).await?)?)
     }

@@ -1,16 +1,21 @@
 //! The backlog: holds the requests that do not fit into the next log entry, and refuses sends that would wait too long.
 //!
-//! The order is self-clocked fair queuing (Golestani, 1994). Each queue and each topic has a *flow*, and all flows get
-//! the same share of the [work](Size::work). A request is tagged with a virtual finish time: its own work, plus the
+//! The order is self-clocked fair queuing (Golestani, 1994). Each queue and each topic has a *flow*, and these flows
+//! get the same share of the [work](Size::work). A request is tagged with a virtual finish time: its own work, plus the
 //! later of the previous tag of its flow and the backlog's virtual time, which follows the tags of the requests that
 //! leave. The lowest tag leaves first, so the requests of one flow keep their order. If queue A has three requests of
 //! 1,000 bytes of work waiting, their tags are 1,000, 2,000 and 3,000. A request of 1,500 for queue B gets the tag
 //! 1,500, and passes two of them.
 //!
 //! Admission control uses the measured [`Throughput`]. A send or publish is refused if the work ahead of it would not
-//! commit within a part of the request timeout, because a send that times out may be stored anyway, and its retry adds
-//! to the load. With a timeout of 10 s, commits of 0.5 s and 2 MiB/s, a send joins a waiting flow behind at most (4 s -
-//! 0.5 s) * 2 MiB/s = 7 MiB. Other requests are never refused, and those that add no messages get a far larger share.
+//! commit in time, because a send that times out may be stored anyway, and its retry adds to the load. The limit is 0.4
+//! of the request timeout for a send whose flow already has waiting requests, and 0.6 for the first send of a flow.
+//! With a timeout of 10 s, commits of 0.5 s and 2 MiB/s, a send joins a waiting flow behind at most 3.5 s * 2 MiB/s =
+//! 7 MiB. While the throughput is unknown, only a fixed limit on the work applies.
+//!
+//! A send that already waits can still be refused: the backlog is reviewed regularly, against 0.6 of the timeout less
+//! the time that the send has waited. Requests other than sends and publishes are never refused, and those that add no
+//! messages get a far larger share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,7 +39,8 @@ const TENTHS_TO_STAY: u32 = 6;
 const WEIGHT_OF_OTHERS: u64 = 32;
 /// The request timeout divided by this number is the shortest period over which the throughput is measured.
 const PERIODS_PER_TIMEOUT: u32 = 25;
-/// While no request waits, a measured rate stays valid for the request timeout divided by this number.
+/// When an entry commits while no request waits, the measured rate is dropped if it is older than the request timeout
+/// divided by this number.
 const RATE_TTL_DIVISOR: u32 = 2;
 
 /// A class of requests that gets its own share of the work. Requests of one flow keep their order.

@@ -5,7 +5,8 @@
 //! proposed at once. Otherwise, up to four entries are in flight, and the next one is proposed when it is full, or has
 //! 1.5 times as many requests as all entries in flight: behind 10 requests, it waits for 15. If commits mostly wait for
 //! the network, more entries may be in flight, and requests do not wait for a full one. In either case, no entry is
-//! proposed while the work in flight fills the [`Window`].
+//! proposed while the work in flight fills the [`Window`]. While a small window is being probed, only one entry is in
+//! flight.
 //!
 //! Sends to a long queue can be postponed by one entry, so that receives and deletes go first.
 
@@ -25,13 +26,13 @@ use crate::batching::size::Size;
 use crate::lease::{Expired, Lease};
 use crate::types::NodeId;
 
-/// The most requests in one entry.
+/// The most requests in one entry, not counting [attached](Attached) receives.
 const MAX_REQUESTS: usize = 1024;
 /// An entry is full once its publishes make this many copies for subscribed queues. Applying them takes about ten
 /// milliseconds, in which no heartbeat is answered. A single request can make twice as many copies.
 const FULL_COPIES: usize = 5_000;
 /// An entry is full once it has as many bytes as all entries in flight together, within these bounds. So entries grow
-/// when more arrives than can be committed.
+/// when more arrives than can be committed. While the window is probing, the upper bound applies.
 const FULL_BYTES: RangeInclusive<usize> = 320 << 10..=1 << 20;
 /// How many entries may be in flight at one time, unless round trips dominate.
 const ENTRIES_IN_FLIGHT: usize = 4;
@@ -53,7 +54,7 @@ const COMMIT_TIME_SMOOTHING: u32 = 8;
 /// Why a proposal got no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// This node does not lead; the request was not proposed.
+    /// This node does not lead, or cannot serve as the leader now.
     #[error("this node does not lead the group")]
     NotLeader {
         /// The leader, as far as this node knows.

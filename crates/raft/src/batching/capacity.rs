@@ -9,6 +9,10 @@
 //! shrinks to 512 KiB. The window is never below 32 KiB, and never grows beyond eight times the work that was in
 //! flight.
 //!
+//! The window is reset to 32 KiB when a request arrives and the window may be out of date: either nothing is in flight
+//! and no commit has confirmed the window for 2 s, or entries are in flight and none has committed for longer than the
+//! target. While the window is probing (see below), a commit after such a gap resets it too.
+//!
 //! [`Throughput`] measures the rate of commits while requests wait, and the backlog refuses sends by that rate. The two
 //! estimators feed each other. A small window limits the measured rate, so the measurement restarts while the window
 //! grows. And while requests wait without a rate, the window is *probing*: it grows faster, which is the slow start.
@@ -37,8 +41,8 @@ const HIGHEST_CAP: Ratio = Ratio { times: 1, per: 4 };
 /// While probing, the cap rises to this multiple of the commit time without load. An entry that has to wait for a
 /// running sync takes twice as long as the quickest.
 const PROBING_CAP_FACTOR: Ratio = Ratio { times: 5, per: 2 };
-/// Otherwise, the cap rises to this multiple of the quickest recent commit. With a larger factor, groups that share a
-/// disk would keep raising each other's targets.
+/// While not probing, the cap rises to this multiple of the quickest recent commit. With a larger factor, groups that
+/// share a disk would keep raising each other's targets.
 const STEADY_CAP_FACTOR: Ratio = Ratio { times: 4, per: 3 };
 /// While probing, a commit with up to this much work in flight counts as one without load. An entry that fills the
 /// smallest window exceeds it by a part of a request.
@@ -49,7 +53,7 @@ const MAX_GROWTH: usize = 8;
 /// is proposed just before the others in flight commit seems to have committed all their work in its own time.
 const RECENT_COMMITS: usize = 8;
 /// How long a window stays valid without a commit that confirms it. After that, the disks may have become too slow for
-/// it.
+/// it, so it is reset by the next request that finds nothing in flight.
 const WINDOW_TTL: Duration = Duration::from_secs(2);
 /// The number of periods over which the throughput is averaged. One period is not enough, because it may contain a
 /// stall.
@@ -208,7 +212,8 @@ impl Window {
         (self.base_time * TARGET_SLOWDOWN + TARGET_ALLOWANCE).min(cap)
     }
 
-    /// Resets the window to its minimum after an idle time, or if a commit is overdue: the disks may have become slow.
+    /// Resets the window to its minimum if the disks may have become slow: nothing is in flight (`is_idle`) and the
+    /// window is older than [`WINDOW_TTL`], or entries are in flight and none has committed within the target time.
     pub(crate) fn expire(&mut self, now: Instant, is_idle: bool) {
         if is_idle {
             self.progressed = now;

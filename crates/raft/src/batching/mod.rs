@@ -2,8 +2,8 @@
 //!
 //! This runs on the leader. `proposer` is the task that moves each request through the stages: the fair queue of
 //! `backlog` if the next entry is full, then the next entry and the entries in flight of `batch`. `capacity` bounds the
-//! work in flight, and explains the design. A request never waits for a timer, only until the tasks that are ready have
-//! run.
+//! work in flight, and explains the design. No timer delays an entry to collect more requests: the proposer only lets
+//! the tasks that are ready run first.
 
 mod backlog;
 pub(crate) mod batch;

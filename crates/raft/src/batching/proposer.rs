@@ -1,4 +1,5 @@
-//! Puts the requests of many clients into one Raft entry: everything that arrives while earlier entries are in flight.
+//! Puts the requests of many clients into shared Raft entries. Requests that arrive while earlier entries are in flight
+//! share the next one, until it is full.
 
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
@@ -171,8 +172,8 @@ impl Pipeline {
         }
     }
 
-    /// Takes the requests for the next entry. They leave the backlog only now, so that later ones could still overtake
-    /// them.
+    /// Takes the requests for the next entry. They leave the backlog as late as possible, so that requests of other
+    /// queues can overtake them until then.
     fn take_next(&mut self) -> PendingBatch {
         while !self.in_flight.is_full(self.next.size())
             && let Some(request) = self.backlog.pop()

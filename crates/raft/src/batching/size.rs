@@ -18,7 +18,8 @@ pub(crate) struct Size {
     pub(crate) requests: usize,
     /// The bytes of the messages in the requests.
     pub(crate) bytes: usize,
-    /// The most copies of these messages that topics and deliveries put into queues.
+    /// The most copies of these messages that topics and deliveries put into queues. A listing or a command about
+    /// topics counts as [`COPIES_PER_LISTING`] copies.
     pub(crate) copies: usize,
 }
 

@@ -1,5 +1,6 @@
 //! Stores how far the queue time of each group is behind the wall clock of this machine. After a restart of all nodes,
-//! the queue time continues with the same lag, so it advances by the downtime only.
+//! the queue time continues with the same lag, so it advances by the downtime only. A lag of more than a minute may be
+//! corrected instead: see `clock_sync.rs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,7 +43,8 @@ impl LagNotes {
         self.by_group.lock().get(&group.0).copied()
     }
 
-    /// Stores the lag if it has changed. No caller waits for that: an older note is only less exact.
+    /// Stores the lag if its term is new, or it has changed by at least [`PRECISION_MILLIS`]. No caller waits for that:
+    /// an older note is only less exact.
     pub(crate) fn note(&self, group: GroupId, lag: NotedLag) {
         let mut by_group = self.by_group.lock();
         let is_same = |noted: &NotedLag| {

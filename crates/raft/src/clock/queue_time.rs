@@ -1,6 +1,6 @@
 //! The queue time: the only clock of the state machine. The leader writes it into each entry as its *stamp*. It
 //! advances with the monotonic clock of the machine, which includes sleep on Linux. Wall clocks can be set to anything,
-//! so they only slew it, by at most one part in a thousand.
+//! so in a running cluster they only slew it, by at most one part in a thousand.
 //!
 //! A follower learns the time from the entries that it applies, and continues from there when it becomes the leader. A
 //! node that has just started knows only a lower bound: see `clock_sync`.
@@ -21,8 +21,8 @@ use crate::clock::estimate::Estimate;
 use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::wall_clock;
 
-/// How far behind its predecessor a new leader may have started, as assumed by a node that has not heard of it. This is
-/// more than happens in practice, and less than the four seconds by which its followers go back.
+/// How far behind its predecessor a new leader may have started, as assumed by a node that has not heard of that
+/// leader. This is more than happens in practice, and less than the four seconds by which its followers go back.
 const MISSED_HANDOVER: Duration = Duration::from_secs(2);
 /// How often the queue time is compared with the wall clock, in order to warn of a wrong clock.
 const COMPARED_EVERY: Duration = Duration::from_secs(1);
@@ -167,7 +167,7 @@ impl QueueTime {
         }
     }
 
-    /// Takes over the time that the leader of this term has just reported.
+    /// Takes over the time that the leader of this term has just reported, unless this node knows a later term.
     pub(crate) fn follow(&self, term: u64, time: Millis) {
         let time = Duration::from_millis(time.0);
         self.locked().follow(term, time, self.0.clocks.elapsed());

@@ -58,7 +58,7 @@ pub(crate) async fn ask(peers: &Peers, node: NodeId, group: GroupId) -> Option<D
     timeout(REPLY_TIMEOUT, asked).await.ok()?
 }
 
-/// Whether any peer leads the group with a majority.
+/// Whether any peer answers in time that it leads the group with a majority.
 pub(crate) async fn has_leader(peers: &Peers, group: GroupId) -> bool {
     let asked = peers
         .nodes()

@@ -169,7 +169,7 @@ impl VoteGuard {
     }
 
     /// Notes durably that this node, which has no data, takes part in the bootstrap of the cluster `id`. Returns
-    /// `false` if it belongs to another cluster already.
+    /// `false` if it has noted another id, or has data and no noted id.
     pub(crate) async fn take_part(&self, id: ClusterId) -> Result<bool, WalFailed> {
         let mut cluster_id = self.cluster_id.lock().await;
         match *cluster_id {
@@ -189,7 +189,8 @@ impl VoteGuard {
         self.completeness.send_replace(Completeness::Complete);
     }
 
-    /// Notes durably that entries up to `until` are missing, or with `None` that nothing is missing.
+    /// Notes durably that entries up to `until` are missing, or with `None` that nothing is missing. Does nothing after
+    /// [`close`](Self::close).
     pub(crate) async fn set_missing(&self, until: Option<LogId>) -> Result<(), WalFailed> {
         let _noting = self.cluster_id.lock().await;
         if self.is_closed.load(Relaxed) {

@@ -14,7 +14,8 @@ use crate::group::Group;
 use crate::storage::entry::decode_batch;
 use crate::types::LogEntry;
 
-/// A search stops once it has read this many bytes, from the end of the log backwards.
+/// A search reads chunks of entries from the end of the log backwards, and begins no further chunk after this many
+/// bytes.
 const MAX_BYTES: usize = 64 << 20;
 const ENTRIES_AT_ONCE: u64 = 500;
 

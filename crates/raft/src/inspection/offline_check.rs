@@ -66,7 +66,7 @@ pub enum StoredProblem {
     /// The snapshot is missing or unusable, so the effect of the purged entries is unknown.
     #[error("the snapshot cannot be used: {0}")]
     Snapshot(String),
-    /// An entry cannot be decoded.
+    /// An entry cannot be read or decoded.
     #[error("entry {index} cannot be read: {reason}")]
     Entry {
         /// The index of the entry.

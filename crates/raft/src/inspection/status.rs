@@ -19,7 +19,7 @@ const SILENT_HEARTBEATS: u32 = 3;
 /// How complete a node's copy of the log is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyState {
-    /// Nothing is missing.
+    /// Nothing is known to be missing. Just after a start, the peers may not have been asked yet.
     Complete,
     /// The disk is new, was emptied or was rolled back, and no leader has sent data yet.
     Empty,
@@ -41,8 +41,7 @@ pub struct GroupStatus {
     pub leader: Option<NodeId>,
     /// On a leader: whether a majority has answered recently. If not, nothing is committed.
     pub hears_majority: Option<bool>,
-    /// On a follower: whether the leader was heard recently and can be reached. If not, requests to this node are not
-    /// answered.
+    /// On a follower: whether the leader was heard recently and can be reached directly.
     pub hears_leader: Option<bool>,
     /// How complete the node's log is.
     pub copy: CopyState,

@@ -53,8 +53,8 @@ pub enum RecoveryError {
 
 impl Group {
     /// Accepts the loss of everything that node `from` does not have. `from` may be this node. From now on this node
-    /// votes for `from`, and for nodes with as much data. If `from` has no data of a queue group, the longest log
-    /// counts.
+    /// votes for `from`, and for nodes with as much data. If `from` has no data of a queue group, the most recent log
+    /// among the nodes that answer counts.
     pub async fn recover_from(&self, from: NodeId) -> Result<(), RecoveryError> {
         let guard = &self.service().guard;
         if matches!(

@@ -25,9 +25,9 @@ pub(crate) struct AcknowledgedReply {
     pub(crate) last: Option<LogId>,
 }
 
-/// The highest entry that each peer has ever acknowledged to this node. openraft's own value is of no use here: it
-/// falls with the first answer of a peer whose log has become shorter, which may arrive before that peer asks. Clones
-/// share it.
+/// The highest entry that each peer has acknowledged to this node since the group started here. openraft's own value is
+/// of no use here: it falls with the first answer of a peer whose log has become shorter, which may arrive before that
+/// peer asks. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Acknowledged(Arc<Mutex<BTreeMap<NodeId, LogId>>>);
 

@@ -17,8 +17,8 @@ use crate::types::NodeId;
 
 /// The interval of the reports while the log grows. A rollback by less than this may not be detected.
 const SECONDS_BETWEEN: usize = 10;
-/// The least time between two reports to one peer. A newly met peer starts a round of reports early, which skips peers
-/// with a report this recent.
+/// A round of reports skips peers that have confirmed a report within this time, unless a rollback lies in between.
+/// That matters because each newly met peer starts a round early.
 const RECENT: Duration = Duration::from_secs(1);
 /// A peer that does not answer in this time gets another report later.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,7 +1,8 @@
 //! Closes the gaps in a damaged log before Raft starts, which can use only the entries before the first gap.
 //!
-//! Usually a leader sends the rest again. But if most logs are damaged, none of them can lead, although each entry may
-//! have an intact copy. The log knows the term and index of what it lacks, and these identify an entry on any node.
+//! Usually a leader sends the entries from that gap on again. But if most logs are damaged, none of them can lead,
+//! although each entry may have an intact copy. The log knows the term and index of what it lacks, and these identify
+//! an entry on any node.
 //!
 //! This follows the idea of protocol-aware recovery (Alagappan et al., 2018). The repair is all or nothing: everything
 //! from the first gap on is written again in one append, or the log stays as it is.
@@ -26,7 +27,7 @@ const REPLY_BYTES: usize = 2 << 20;
 /// The memory that an entry needs beside its payload.
 const ENTRY_BYTES: usize = 64;
 /// The most bytes that a repair writes. An appended entry replaces all later ones, so everything after the first gap is
-/// written at once. A longer rest is left to a leader.
+/// written at once. If that would be more, the repair is left to a leader.
 const MAX_REWRITTEN_BYTES: u64 = 256 << 20;
 /// How long a node waits for entries, multiplied by its rank among the node ids. A node answers no peer while it waits,
 /// so the nodes must give up at different times.
@@ -85,7 +86,8 @@ impl EntryRepair<'_> {
         .await
     }
 
-    /// Fetches all missing entries. Changes nothing if one of them is not found.
+    /// Fetches all missing entries. Changes nothing if one of them is not found in time, or if the repair would write
+    /// more than [`MAX_REWRITTEN_BYTES`] or half of `free_bytes`.
     pub(crate) async fn fetch(&mut self, free_bytes: u64) -> Result<(), WalFailed> {
         let Some(last) = self.log.lost else {
             return Ok(());

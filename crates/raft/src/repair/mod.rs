@@ -1,7 +1,6 @@
 //! Repair: detects data that a disk has damaged or lost, and restores it from the peers.
 //!
-//! The scrub reads everything regularly, and peers tell a node which entries it has lost. Intact data is never
-//! replaced.
+//! The scrub reads everything regularly, and peers tell a node which entries it has lost.
 
 pub(crate) mod acknowledged_index;
 pub(crate) mod disk_time_reports;

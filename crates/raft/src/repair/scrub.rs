@@ -169,8 +169,8 @@ impl Scrub {
             let mut entries = self.locations_in(segments).into_entries();
             while let Some(next) = whole_entries(&mut entries, READ_BYTES) {
                 if self.check(&next).await {
-                    // Drop deleted messages from the rest: their segment may be gone, and each failed read would cost
-                    // a scan.
+                    // Drop deleted messages from the bodies that are still to be checked: their segment may be gone,
+                    // and each failed read would cost a scan.
                     let rest = entries.flatten().collect();
                     entries = self.repair.wanted_among(rest).into_entries();
                 }

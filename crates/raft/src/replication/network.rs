@@ -129,8 +129,8 @@ impl PeerClient {
         decode_reply(&reply, network.membership.me, self.target)
     }
 
-    /// Repeats a heartbeat until the follower has answered one. openraft sends the next one only after an answer, and a
-    /// distant follower would hear too few to keep its leader.
+    /// Repeats a heartbeat until the follower has answered one, or a call has failed. openraft sends the next one only
+    /// after an answer, and a distant follower would hear too few to keep its leader.
     async fn heartbeat(&self, request: AppendRequest) -> Result<AppendResult, RaftRpcError> {
         let network = &self.network;
         let service = if network.heartbeats.is_idle(network.group) {

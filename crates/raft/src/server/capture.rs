@@ -1,9 +1,9 @@
 //! The leader's side of a backup.
 //!
 //! The leader *captures* its state by cloning it, and pauses compaction, so that the message bodies of that state stay
-//! in the log until the backup ends. It need not lead any more while they are read. A capture also briefly *holds* the
-//! [channels](zonemq_queue::channels) to other groups, so that the backup can find states of all groups that agree on
-//! the messages between them.
+//! in the log until the backup ends, unless disk space runs short. The node need not lead any more while they are read.
+//! A capture also briefly *holds* the [channels](zonemq_queue::channels) to other groups, so that the backup can find
+//! states of all groups that agree on the messages between them.
 
 use std::time::Duration;
 

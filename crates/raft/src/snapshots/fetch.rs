@@ -1,5 +1,5 @@
 //! Fetches a snapshot from a peer when the node's own one is damaged, missing or too old for its log. This happens
-//! before the node takes part in anything. Its log is complete, so it may vote afterwards.
+//! before the node takes part in anything. The loss of a snapshot alone does not restrict its votes afterwards.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ enum FetchError {
 }
 
 /// Asks the peers one after the other until one has delivered a snapshot, and installs it. Gives up only if the cluster
-/// runs a later release. `contents_through` is the last entry of this node's log.
+/// runs a later release. This node already has the message bodies of the entries up to `contents_through`.
 pub(crate) async fn fetch(
     peers: &Peers,
     others: &[NodeId],

@@ -47,7 +47,8 @@ pub(crate) struct SnapshotStore {
 }
 
 impl SnapshotStore {
-    /// Opens the directory for snapshots, or creates it.
+    /// Starts the task for the snapshots of a group in `directory`. [`load`](Self::load) creates the directory if it is
+    /// missing.
     pub(crate) fn open<W: World>(
         world: &W,
         group: GroupId,

@@ -28,7 +28,8 @@ use crate::types::{LogId, NodeId, TypeConfig, Vote};
 /// The most bytes of a snapshot file, and of its message bodies, that are sent to a node with a full disk. From such a
 /// snapshot the node learns which messages were deleted, and can free space.
 const FITS_A_FULL_DISK: u64 = 8 << 20;
-/// The pause before another attempt if a snapshot did not fit on a full disk.
+/// How long a transfer waits for a follower that lacks space for it. After that, the transfer fails, and openraft tries
+/// again.
 const NO_SPACE_PAUSE: Duration = Duration::from_secs(5);
 /// The rate limit for a copy to a node without any data, while clients write. No client waits for such a node.
 const FIRST_COPY_BYTES_PER_SECOND: f64 = 24e6;
@@ -53,7 +54,8 @@ pub(crate) enum SendError {
     NoSpace(NodeId),
 }
 
-/// Sends a leader's snapshot. Returns when the peer has installed it.
+/// Sends a leader's snapshot. Returns the peer's response, which it sends after it has installed or declined the
+/// snapshot.
 pub(crate) async fn send(
     peers: &Peers,
     target: NodeId,
@@ -106,8 +108,9 @@ pub(crate) fn time_to_copy(bytes: usize) -> Duration {
     Duration::from_secs_f64(bytes as f64 / FIRST_COPY_BYTES_PER_SECOND)
 }
 
-/// Checks that a snapshot with this many bytes may be sent to a node that may lack space. If not, waits for free
-/// space before it returns the error: a later snapshot may be smaller.
+/// Returns at once if `bytes` of a snapshot may be sent to `target`: replication to it is not paused, or is paused for
+/// a full disk and they are at most [`FITS_A_FULL_DISK`]. Otherwise waits up to [`NO_SPACE_PAUSE`], and succeeds if the
+/// pause ends meanwhile. After an error, openraft tries again with its latest snapshot, which may be smaller.
 async fn until_it_fits(
     peers: &Peers,
     target: NodeId,
@@ -132,9 +135,10 @@ pub(crate) struct ReceivedBodies {
 }
 
 impl ReceivedBodies {
-    /// Keeps the received bodies for the transfer of this snapshot, unless a recovery lies in between. A later snapshot
-    /// needs no further bodies of the earlier entries. An earlier one may, but only of messages whose deletion is
-    /// committed.
+    /// Lets the transfer of the snapshot `info` skip the bodies that previous transfers have delivered, unless a
+    /// recovery lies in between. If `info` is newer than the snapshot of the previous transfer, it needs no other
+    /// bodies from the entries that were delivered. If it is older, it may, but only those of messages whose deletion
+    /// is committed.
     fn continue_with(&mut self, info: &SnapshotInfo) {
         let ((id, before), next) = (self.snapshot, info.meta.last_log_id);
         // A later term without a later index follows a recovery, and has different entries at the same indexes.
@@ -249,9 +253,9 @@ impl IncomingSnapshot<'_> {
             SnapshotMessage::Contents(entries) => {
                 let last = entries.last().map(|entry| entry.index);
                 let SnapshotReceiver { wal, group, .. } = self.receiver;
-                // The rest of the log's space is for votes, and for a later snapshot that needs fewer bodies. A leader
-                // that does not know yet that this disk is full would fill it to the end, and only an operator could
-                // free it.
+                // Keep the log's last free space for votes, and for a snapshot with fewer bodies, which the leader can
+                // send once messages were deleted. Without this check, a leader that does not know yet that this disk
+                // is full would fill it completely, and only an operator could free it.
                 if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }

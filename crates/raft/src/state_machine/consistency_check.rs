@@ -4,7 +4,7 @@
 //!
 //! At fixed indexes of the log, each replica hashes a clone of its state in the background, and asks the others for
 //! their hashes. Of three replicas, one that differs from the two others stops. If only two have answered and they
-//! differ, both ask again.
+//! differ, both ask again, up to 60 times.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,8 +47,8 @@ pub(crate) struct HashRequest {
     pub(crate) index: u64,
 }
 
-/// A peer's hash of its state after the requested entry. `None` if it has not applied the entry yet, or applied it long
-/// ago.
+/// A peer's hash of its state after the requested entry. `None` if it has not hashed that state, or no longer keeps the
+/// hash.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct HashReply {
     pub(crate) hash: Option<u64>,
@@ -64,7 +64,7 @@ impl Hashes {
         hashes.get(&index).copied()
     }
 
-    /// The last entry after which a state was compared, and the hash of that state.
+    /// The last entry after which the state was hashed, and that hash.
     pub(crate) fn last(&self) -> Option<(u64, u64)> {
         let hashes = self.0.lock();
         hashes.last_key_value().map(|(index, hash)| (*index, *hash))
@@ -82,7 +82,7 @@ impl Hashes {
 /// The result of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// No other replica differs.
+    /// No replica that has answered differs. That includes the case that none has answered.
     Agreed,
     /// Another replica differs, and the majority agrees with this one.
     OthersDiffer,

@@ -114,15 +114,15 @@ impl Compactor {
         compactor
     }
 
-    /// Lets no compaction begin until the result is dropped.
+    /// Lets no compaction begin until the result is dropped, unless space is short.
     pub(crate) fn pause(&self) -> CompactionPause {
         CompactionPause {
             _counted: self.pauses.subscribe(),
         }
     }
 
-    /// Compacts the log after this snapshot. If an earlier compaction is running, only the latest snapshot waits for
-    /// it, since there may be no further one.
+    /// Compacts the log after this snapshot. If a compaction is running, the next one follows it, for the latest
+    /// snapshot that was taken meanwhile. That snapshot must not be skipped, since an idle group may take no other.
     pub(crate) fn snapshot_taken(&self, state: State, through: u64) {
         let snapshot = SnapshotTaken { state, through };
         *self.unlisted.lock() = Some(snapshot);

@@ -93,9 +93,9 @@ impl ContentRepair {
         among.collect()
     }
 
-    /// Fetches message bodies from the peers, except those of deleted messages. When this returns, all bodies of the same
-    /// entries that were found are durable here again. Entries that are not purged yet are an exception: their bodies are
-    /// restored after the purge.
+    /// Fetches message bodies from the peers, except those of deleted messages. It also writes the bodies of their
+    /// entries to the log again, durably, with two exceptions: an entry that is not purged yet is restored after its
+    /// purge, and an entry that is still on the disk stays as it is unless all its bodies were found.
     pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
         let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
         let wanted = self.wanted_in_entries(locations.iter().copied());

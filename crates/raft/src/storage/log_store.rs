@@ -171,8 +171,8 @@ impl LogStore {
         self.wal.append(vec![record], Box::new(|_| {}));
     }
 
-    /// Reads entries from `from` on, at least one and up to `limit` bytes. If `from` is purged this is an error:
-    /// returning later entries instead would hide a gap.
+    /// Reads entries from `from` on, up to `limit` bytes, but at least one if there is any. A purged `from` is an
+    /// error: returning later entries instead would hide a gap.
     async fn read(
         &self,
         from: u64,

@@ -1,7 +1,7 @@
 //! Storage: entries and message bodies in the node's write-ahead log, the repair of bodies, and log compaction.
 //!
-//! Compaction runs after each snapshot. It never removes the last copy of a message body, nor an entry that is not in a
-//! snapshot.
+//! Compaction runs after each snapshot. It keeps the bodies of the messages that still exist, and the entries that the
+//! snapshot does not cover.
 
 pub(crate) mod compaction;
 pub(crate) mod content_repair;

@@ -1,4 +1,5 @@
-//! Decides whether an accepted connection is served: the caller must prove its identity, and belong to this cluster.
+//! Decides whether an accepted connection is served: the caller must belong to this cluster, and must prove its
+//! identity unless this node accepts connections without a key.
 
 use std::io;
 use std::time::Duration;

@@ -140,12 +140,13 @@ impl Reachability {
         }
     }
 
-    /// Whether the peer has responded within this time, even if its replies are slow.
+    /// Whether the peer is connected, and has not been silent for `limit` since it was sent something. Any frame counts
+    /// as a response, so slow replies do not matter.
     pub(crate) fn answers_within(&self, limit: Duration) -> bool {
         self.is_met.load(Ordering::Relaxed) && self.unanswered.silence() < limit
     }
 
-    /// Whether the last attempt to connect has failed.
+    /// Whether a connection has failed or could not be opened while RPCs waited, and no new one has been greeted since.
     pub(crate) fn is_lost(&self) -> bool {
         self.is_lost.load(Ordering::Relaxed)
     }

@@ -27,7 +27,7 @@ pub struct DuplicateNode {
 /// How long to wait for the other process to answer. A running node answers sooner.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the [`Incarnation`] of the process that runs with this node's id at an address, if there is one.
+/// Returns the [`Incarnation`] of the process that runs with this node's id at an address, if one answers in time.
 pub(crate) async fn at<N: Network>(
     network: N,
     me: NodeIdentity,

@@ -271,7 +271,7 @@ impl Greeting {
         })
     }
 
-    /// Checks that the sender is the node that its connection was authenticated for.
+    /// Checks that the sender is the node that its connection was authenticated for, if any.
     pub(crate) fn check_proven(&self, proven: VerifiedIdentity) -> Result<(), GreetingError> {
         let from = self.from;
         match proven {

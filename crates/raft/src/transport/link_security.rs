@@ -76,8 +76,8 @@ pub(crate) enum SecurityError {
     OtherKeyThere,
 }
 
-/// Explains the error of a connection that this node has opened. With raw public keys, a TLS error always means a wrong
-/// key.
+/// Explains the error of a connection that this node has opened. With raw public keys, a TLS error is taken to mean a
+/// wrong key.
 pub(crate) fn explained(error: io::Error) -> io::Error {
     match error.get_ref() {
         Some(reason) if reason.is::<rustls::Error>() => {

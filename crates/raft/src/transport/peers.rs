@@ -236,7 +236,7 @@ impl Peers {
         self.me.cluster_id.get()
     }
 
-    /// Checks that no other process runs with this node's id at this address.
+    /// Checks that no other process answers with this node's id at this address.
     pub async fn check_single_instance(&self, address: &Address) -> Result<(), DuplicateNode> {
         let found = (self.runs_at)(address.clone()).await;
         if found.is_none() || found == self.me.incarnation {
@@ -326,12 +326,12 @@ impl Peers {
         self.client(node, service)?.open(service, group)
     }
 
-    /// Resolves when this peer cannot be reached, or the connection to it is lost.
+    /// Resolves when this peer cannot be reached, loses its connection, or refuses the group's streams.
     pub(crate) async fn gone(&self, node: NodeId, group: GroupId) {
         // No message is sent in this stream: it ends with the connection.
         match self.open(node, Service::Append, group) {
             Ok((_sender, mut receiver)) => drop(receiver.next().await),
-            // The queue of the client is full, which says nothing about the peer.
+            // The node is unknown or the queue of its client is full, which says nothing about its process.
             Err(_) => std::future::pending().await,
         }
     }

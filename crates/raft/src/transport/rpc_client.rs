@@ -133,7 +133,7 @@ impl RpcClient {
             .collect()
     }
 
-    /// Asks the peer for a sign of life, which [`Reachability`] notes.
+    /// Asks the peer for a sign of life, which [`Reachability`] notes. Sends nothing while other frames wait.
     pub(crate) fn ping(&self) {
         self.send_ping(FrameContent::Ping);
     }
@@ -210,7 +210,7 @@ impl RpcClient {
     fn close(&self, rpc_id: u64, is_over: bool) {
         self.pending.locked().remove(&rpc_id);
         if !is_over {
-            // If the queue is full, the peer notices when its reply is ignored.
+            // If the queue is full, the peer is not told, and its reply will be dropped here.
             let _ = self.frames.try_send(Frame {
                 rpc_id,
                 content: FrameContent::Reset(Bytes::from_static(b"the caller went away")),

@@ -1,5 +1,6 @@
-//! Decides which candidates get a vote: none while this node hears a leader, and otherwise those that Raft's rules
-//! allow. A node that has lost entries is stricter: see [`Completeness`].
+//! Decides which candidates get a vote: none while this node hears a leader, unless that leader transfers its
+//! leadership, and otherwise those that Raft's rules allow. A node that has lost entries is stricter: see
+//! [`Completeness`].
 
 use std::time::Duration;
 

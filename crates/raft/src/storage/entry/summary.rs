@@ -60,7 +60,7 @@ pub enum EntryKind {
 #[allow(missing_docs, reason = "plain data")]
 pub struct CommandSummary {
     pub name: &'static str,
-    /// The queue, for commands that concern messages.
+    /// The queue, for commands that name one.
     pub queue: Option<String>,
     pub count: u64,
     /// The number of messages that they send, delete or change.

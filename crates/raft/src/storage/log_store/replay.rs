@@ -1,10 +1,10 @@
 //! Hands committed entries to the state machine in steps of bounded size.
 //!
-//! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the whole
-//! log behind the snapshot, and even entries without payloads could take more memory than the state. So it gets only
-//! one step, the entries for which it may hold a responder, and the last one. A *marker* stands for each run of entries between
-//! them, which the state machine reads from the log itself. They are still there: a committed entry is removed only once
-//! a snapshot includes it.
+//! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the
+//! whole log after the snapshot, and even entries without payloads could take more memory than the state. So it gets
+//! only one step, the entries for which it may hold a responder, and the last one. A *marker* stands for each run of
+//! entries between them, which the state machine reads from the log itself. They are still there: a committed entry is
+//! removed only once a snapshot includes it.
 //!
 //! For example, if entries 1 to 900 are to be applied after a restart, and 100 fit into a step, openraft gets 1 to 100,
 //! a marker with the index 899, and 900.
