@@ -19,7 +19,7 @@ use crate::cluster::{Crash, HostIndex};
 use crate::script::Scripted;
 
 const GROUP: GroupId = GroupId(1);
-const KEY: &str = "USERKEY";
+pub(super) const KEY: &str = "USERKEY";
 
 /// An access key is deleted while one node of a queue group is down. Then the cluster's own group loses its majority,
 /// and the nodes of the queue group are restarted. The group must go on serving, and the key must stay deleted.
@@ -159,13 +159,13 @@ fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, Host
 }
 
 /// A seed whose cluster requires signatures.
-fn with_signatures(seed: u64) -> anyhow::Result<u64> {
+pub(super) fn with_signatures(seed: u64) -> anyhow::Result<u64> {
     (seed.saturating_mul(64)..u64::MAX)
         .find(|seed| signatures::draw(*seed).is_some())
         .context("no seed has signatures")
 }
 
-fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
+pub(super) fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
     let key = AccessKey {
         id: KEY.to_owned(),
         secret: Secret::new("secret".to_owned()),
@@ -183,7 +183,7 @@ fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
     Ok(Credentials { key, ..root })
 }
 
-fn change_key(operator: &mut Operator, change: &KeyChange) -> anyhow::Result<()> {
+pub(super) fn change_key(operator: &mut Operator, change: &KeyChange) -> anyhow::Result<()> {
     let change = Request::Admin(AdminRequest::change_key(change));
     operator.ask(operator.contact, change)?.map(drop)
 }

@@ -7,12 +7,14 @@ use anyhow::{Context, ensure};
 use rand::Rng;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
+use zonemq_admin::requests::KeyChange;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
 use zonemq_raft::timing::millis;
 use zonemq_scenario::ClientAddress;
 
+use super::access_keys::{KEY, change_key, create_key, with_signatures};
 use super::operator::{Operator, Pending, Request, arn, sqs};
 use crate::cluster::{Copy, HostIndex, Source};
 use crate::script::Scripted;
@@ -50,6 +52,11 @@ pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
     drop(region);
     let mut region = Region::start(Operator::in_three_zones(seed, 2, 2)?, None)?;
     let result = region.pending_dead_letter().context("pending dead letter");
+    violations.extend(region.operator.violations(result));
+    drop(region);
+    let operator = Operator::in_three_zones(with_signatures(seed)?, 1, 0)?;
+    let mut region = Region::start(operator, None)?;
+    let result = region.refused_after_move().context("refused after a move");
     violations.extend(region.operator.violations(result));
     Ok(violations)
 }
@@ -185,6 +192,26 @@ impl Region {
         self.set_link(node, Passage::Open, Passage::Open);
         let rest = self.operator.receive_all(QUEUE)?;
         ensure!(rest == ["second"], "the queue has {rest:?}");
+        Ok(())
+    }
+
+    /// The first attempt takes a message, and the next node refuses the receive, whose access key is deleted by then.
+    fn refused_after_move(&mut self) -> anyhow::Result<()> {
+        let user = create_key(&mut self.operator)?;
+        let node = self.used_node()?;
+        let root = self.operator.credentials.replace(user);
+        let receiver = self.wait(20)?;
+        self.operator.credentials = root;
+        self.set_link(node, Passage::Open, Passage::Held);
+        self.send_directly("taken")?;
+        let id = KEY.to_owned();
+        change_key(&mut self.operator, &KeyChange::Delete { id })?;
+        let response = self.operator.finish(receiver)?;
+        let is_undecided = |it: &anyhow::Error| it.to_string().contains("may have taken");
+        ensure!(
+            response.as_ref().is_err_and(is_undecided),
+            "the receiver got {response:?}"
+        );
         Ok(())
     }
 

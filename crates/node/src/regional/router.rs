@@ -311,6 +311,15 @@ impl Forwarder {
                         node.address
                     )
                 }
+                // A refusal says that the receive has had no effect, but an earlier attempt may have taken messages.
+                Ok(response) if moves > 0 && response.status().is_client_error() => {
+                    return Err(format!(
+                        "The first node failed during this receive, and the node at {} has refused it with status {}. \
+                         The receive may have taken messages; it may be sent again.",
+                        node.address,
+                        response.status()
+                    ));
+                }
                 Ok(response) => return Ok(response),
                 Err(why) => format!(
                     "The node at {} failed during this request ({why}). The request was not acknowledged, but may still \
