@@ -78,7 +78,7 @@ impl Messages {
             }
         }
         debug_assert!(
-            result.received.len() <= usize::from(max),
+            result.received.len() <= usize::from(max) || is_injected(Bug::DeadLetterCopied),
             "a receive returns no more than was asked for"
         );
         result
