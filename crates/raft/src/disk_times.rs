@@ -160,7 +160,7 @@ impl DiskTimes {
         affected.entry(group).or_insert(self.is_rolled_back());
     }
 
-    /// Removes a group whose replica has [recovered](DiskTimes::recover) for the last time.
+    /// Forgets a group whose replica is removed from this node. The caller calls [`DiskTimes::recover`] first.
     pub(crate) fn remove_group(&self, group: GroupId) {
         self.0.affected.lock().remove(&group);
     }
@@ -223,7 +223,8 @@ impl DiskTimes {
         }
     }
 
-    /// A lower bound for the time by which the disk was rolled back.
+    /// The time between the last disk time that this node remembers and the latest that it has forgotten. The real
+    /// rollback may be shorter or longer.
     pub(crate) fn rolled_back_by(&self) -> Duration {
         let forgotten = self.0.forgotten.load(Ordering::SeqCst);
         let notes = self.notes();
@@ -243,7 +244,7 @@ impl DiskTimes {
 
     /// Ends the rollback of a group: `records` say which entries it has lost. With the last group, earlier reports no
     /// longer count. Until then, the rollback is detected again after a restart. Everything is written durably at once,
-    /// or nothing.
+    /// or nothing. This is also called without a rollback, when an empty replica is filled or a replica is removed.
     pub(crate) async fn recover(
         &self,
         group: GroupId,
@@ -256,7 +257,8 @@ impl DiskTimes {
         self.write(records, |notes, now| {
             let mut affected = self.0.affected.lock();
             affected.insert(group, !is_latest());
-            // A new replica of a queue group does not show that the whole disk is new.
+            // Without a rollback, only the cluster's own group ends earlier reports: a queue group can be empty on a disk
+            // that has lost nothing.
             let is_disk_affected = forgotten > 0 || group == GroupId::CLUSTER;
             is_last = is_disk_affected && affected.values().all(|is_affected| !is_affected);
             if is_last {

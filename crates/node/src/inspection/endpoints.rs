@@ -1,4 +1,4 @@
-//! The routes of the read-only views under `/admin`.
+//! The routes of the views under `/admin`, and the route to which triggers post their reports.
 
 use std::sync::Arc;
 

@@ -69,7 +69,8 @@ impl Router {
                 },
             }
             if let Some(bytes) = lacking {
-                // The next attempt gets the stored reply. A receive has a deadline of its own.
+                // The reply did not fit into the memory for responses, and was dropped. With that memory reserved, the next
+                // attempt gets the stored reply. This wait needs no timeout, because `Router::receive` limits the receive.
                 reserved = Some(Box::pin(self.responses.reserve(bytes)).await);
                 continue;
             }

@@ -1,4 +1,5 @@
-//! The counts and the history of queues, topics and single messages, which a leader keeps in memory.
+//! Statistics in a node's memory. Every replica records the history of its queues. The leader also counts the traffic of
+//! queues and topics, and records the events of single messages.
 
 mod filter_reasons;
 pub(crate) mod message_counts;

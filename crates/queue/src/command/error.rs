@@ -9,8 +9,8 @@ use crate::cluster::members::MemberError;
 use crate::spread::Spread;
 use crate::topics::command::TopicError;
 
-/// Why a command failed. Except with `CopiesPending`, the change that it asked for was not made. Maintenance that was
-/// due, such as dropping expired messages, may still have happened.
+/// Why a command failed. Except with `CopiesPending` and `RequestAbandoned`, the change that it asked for was not made.
+/// Maintenance that was due, such as dropping expired messages, may still have happened.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum CommandError {
     /// There is no queue of this name.
@@ -106,7 +106,7 @@ pub enum CommandError {
     /// CancelMessageMoveTask: no task with this id is running.
     #[error("no task with this id is running")]
     MoveTaskDoesNotExist,
-    /// SendMessages: the disk of the leader is nearly full. Returned by the leader, never stored in the log.
+    /// A command that adds messages: there is too little disk space. Returned by a node, and never stored in the log.
     #[error("the disk is full")]
     StorageFull,
     /// The handle belongs to another queue.

@@ -106,8 +106,8 @@ impl StoredMessage {
         self.optional.keep_encoded();
     }
 
-    /// Whether the message is a notification without other optional fields, whose envelope data is stored beside it, as
-    /// in a snapshot.
+    /// Whether this is a notification without other optional fields whose envelope data is detached: `keep_encoded` has
+    /// removed that data, or it is not yet added after decoding.
     pub(super) fn has_empty_fields(&self) -> bool {
         self.optional.is_empty()
     }

@@ -97,7 +97,7 @@ services! {
     Contents = 8 on Snapshot,
     /// The latest snapshot, for a node whose own one is damaged.
     FetchSnapshot = 9 on Snapshot,
-    /// The last entry that the client has acknowledged.
+    /// The last entry that the client has acknowledged. The reports of disk times use this service too.
     Acknowledged = 10 on Control,
     /// The hash of the state after an entry.
     StateHash = 11 on Control,
