@@ -43,13 +43,13 @@ impl Router {
                     .is_err()
                     || Instant::now() >= deadline
             };
-            let mut lacking = None;
+            let mut bytes_to_reserve = None;
             tokio::select! {
                 // A request is nearly always woken by its reply, and then polls nothing else.
                 biased;
                 result = self.attempt(route, leader, routed) => match result {
                     Ok(LeaderReply::Done(reply)) if reserved.is_none() && self.lacks_memory_for(&reply) => {
-                        lacking = large_size(&reply);
+                        bytes_to_reserve = large_size(&reply);
                     }
                     Ok(LeaderReply::Done(reply)) if routed.was_repeated() => {
                         return Unavailable::if_throttled(reply).map(LeaderReply::Done);
@@ -68,7 +68,7 @@ impl Router {
                     return Err(self.unavailable(route, leader, last_error));
                 },
             }
-            if let Some(bytes) = lacking {
+            if let Some(bytes) = bytes_to_reserve {
                 // The reply did not fit into the memory for responses, and was dropped. With that memory reserved, the next
                 // attempt gets the stored reply. This wait needs no timeout, because `Router::receive` limits the receive.
                 reserved = Some(Box::pin(self.responses.reserve(bytes)).await);

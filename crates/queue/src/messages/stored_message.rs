@@ -108,11 +108,11 @@ impl StoredMessage {
 
     /// Whether this is a notification without other optional fields whose envelope data is detached: `keep_encoded` has
     /// removed that data, or it is not yet added after decoding.
-    pub(super) fn has_empty_fields(&self) -> bool {
+    pub(super) fn is_detached_notification(&self) -> bool {
         self.optional.is_empty()
     }
 
-    pub(super) fn set_empty_fields(&mut self) {
+    pub(super) fn mark_detached_notification(&mut self) {
         self.optional = Optional::empty();
     }
 

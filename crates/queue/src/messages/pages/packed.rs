@@ -148,7 +148,7 @@ impl PackedMessages {
                 put_id(&mut row, NOTIFICATION_ID, id);
                 row[PUBLISHED_AT] = since_sent(notification.published_at);
             }
-            if message.has_empty_fields() {
+            if message.is_detached_notification() {
                 row[FLAGS] |= HAS_EMPTY_FIELDS;
             }
             rows.push(row);
@@ -210,7 +210,7 @@ impl PackedMessages {
             });
         }
         if row[FLAGS] & HAS_EMPTY_FIELDS != 0 {
-            message.set_empty_fields();
+            message.mark_detached_notification();
         }
         message
     }
