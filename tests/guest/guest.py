@@ -1,6 +1,7 @@
 """A Debian system under qemu, with its own kernel, systemd and Docker, but no network device.
 
-`scripts/suites/build-guest` makes its disk, which no run changes. Commands reach it through a serial port.
+`scripts/suites/build-guest` makes its disk, which no run changes. Commands reach it through a
+serial port.
 """
 
 import contextlib
