@@ -83,7 +83,7 @@ def test_systemd_accepts_the_unit_file(machine: Machine) -> None:
 def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
     machine: Machine,
 ) -> None:
-    enable, *_ = blocks("install")
+    enable, *_ = blocks("systemd")
     backup, trial, stop, move, restore, start = blocks("recover")
     machine.types(enable)
     until_it_serves(machine)
@@ -103,7 +103,7 @@ def test_a_backup_of_the_service_is_made_checked_and_restored_as_documented(
 def test_the_data_folder_of_the_service_is_copied_and_restored_as_documented(
     machine: Machine,
 ) -> None:
-    enable, *_ = blocks("install")
+    enable, *_ = blocks("systemd")
     backup, restore, *_ = blocks("storage")
     machine.types(enable)
     until_it_serves(machine)
@@ -126,7 +126,7 @@ def test_the_data_folder_of_the_service_is_copied_and_restored_as_documented(
 def test_data_files_owned_by_root_are_handed_to_the_service_as_documented(
     machine: Machine,
 ) -> None:
-    enable, *_ = blocks("install")
+    enable, *_ = blocks("systemd")
     *_, give = blocks("storage")
     machine.types(enable)
     until_it_serves(machine)
@@ -170,9 +170,9 @@ def wait_until_copied(machine: Machine) -> None:
 
 
 def give_key(machine: Machine, key: str) -> None:
-    """Has systemd hand the cluster's key to the service, as the page about installation says."""
-    (install,) = re.findall(r"`(install -m .*?)`", page("install"))
-    (drop_in,) = (block for block in blocks("install", "ini") if "LoadCredential" in block)
+    """Has systemd hand the cluster's key to the service, as the page about systemd says."""
+    (install,) = re.findall(r"`(install -m .*?)`", page("systemd"))
+    (drop_in,) = (block for block in blocks("systemd", "ini") if "LoadCredential" in block)
     folder = "/etc/systemd/system/zonemq.service.d"
     machine.types(f"{install.replace('cluster.key', key)}; mkdir {folder}")
     machine.types(f"printf %s {shlex.quote(drop_in)} >{folder}/override.conf")
@@ -203,7 +203,7 @@ def test_three_machines_with_the_service_form_and_restore_a_cluster_as_documente
     machine: Machine,
 ) -> None:
     (make_key, *_) = (block for block in blocks("operate", "sh") if "zonemq cluster-key" in block)
-    (settings,) = (block for block in blocks("install", "ini") if "ZONEMQ_ID" in block)
+    (settings,) = (block for block in blocks("systemd", "ini") if "ZONEMQ_ID" in block)
     machine.types(make_key)
     key = machine.types("cat cluster.key")
     with Machine(PROGRAM, machine) as second, Machine(PROGRAM, machine) as third:
@@ -223,7 +223,7 @@ def test_three_machines_with_the_service_form_and_restore_a_cluster_as_documente
         second.types("systemctl start zonemq")
         until_it_serves(second, "http://10.0.0.2:9324")
 
-        (upgrade,) = (block for block in blocks("install", "text") if "apt install" in block)
+        (upgrade,) = (block for block in blocks("systemd", "text") if "apt install" in block)
         _, *restart, health = upgrade.splitlines()
         machine.types("\n".join(restart))
         until(machine, f"{health} >/dev/null 2>&1")
