@@ -12,7 +12,7 @@ fn each_pair_of_features_meets_on_one_queue_of_a_drawn_application() {
 #[test]
 fn every_kind_of_fault_takes_effect() {
     let text = simulate(0, &["faults"]);
-    assert!(text.contains("47 of 47 kinds took effect"), "{text}");
+    assert!(text.contains("48 of 48 kinds took effect"), "{text}");
 }
 
 #[test]
