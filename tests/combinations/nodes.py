@@ -176,6 +176,11 @@ class Cluster:
         """Waits until a node ends by itself."""
         return self._running[node].wait(timeout=60)
 
+    def files_with(self, text):
+        """The files of stopped nodes, and all others in the cluster's folder, that hold a text."""
+        files = (it for it in self.folder.rglob("*") if it.is_file())
+        return [it for it in files if text.encode() in it.read_bytes()]
+
     def log(self, node):
         return (self.folder / f"n{node}.log").read_text()
 

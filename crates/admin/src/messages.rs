@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct TimelineEvent {
     pub at_millis: u64,
     /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed` for a call of a function; `published`, and
-    /// then `copied`, `queued` or `not_copied` for each subscriber.
+    /// then `copied`, `queued`, `duplicate` or `not_copied` for each subscriber.
     pub event: String,
     /// The queue that held the message, or that of the subscriber. Empty for `published`.
     pub queue: String,

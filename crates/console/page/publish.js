@@ -72,10 +72,12 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
 export async function deliveries(topic, message, id) {
   const traces = (await get(`/console/messages/${id}`)).nodes.map(({ trace }) => trace ?? {});
   const has = (field, name) => traces.some((trace) => trace[field]?.includes(name));
-  const copied = traces.flatMap(({ life }) => life ?? []).filter((it) => it.event !== "not_copied");
-  const wasCopied = (name) => copied.some((it) => it.queue === name);
+  const life = traces.flatMap((trace) => trace.life ?? []);
+  const eventsIn = (name) => life.filter((it) => it.queue === name).map((it) => it.event);
+  const wasCopied = (name) => eventsIn(name).some((event) => event !== "not_copied");
   return results(topic, message, ({ protocol, endpoint }) => {
     if (protocol !== "sqs") return ["Queued for the endpoint", true];
+    if (eventsIn(endpoint).includes("duplicate")) return ["Dropped as a duplicate", false];
     if (has("copies", endpoint) || wasCopied(endpoint)) return ["Got it", true];
     if (has("on_its_way_to", endpoint)) return [ON_ITS_WAY, true];
     return [

@@ -121,9 +121,11 @@ function drawRow(row, subscriber) {
   const [tag, settings, reason] = [...row.cells[0].children].slice(-3);
   const letters =
     subscriber.dead_lettered > 0 ? ` (${countOf(subscriber.dead_lettered)} so far)` : "";
+  const duplicates =
+    subscriber.duplicate > 0 && `duplicates dropped: ${countOf(subscriber.duplicate)}`;
   say(
     settings,
-    [raw && "raw delivery", dead && `dead letters go to ${dead}${letters}`]
+    [raw && "raw delivery", dead && `dead letters go to ${dead}${letters}`, duplicates]
       .filter(Boolean)
       .join(", "),
   );

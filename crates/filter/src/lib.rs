@@ -13,8 +13,8 @@
 //! # Ok::<(), zonemq_filter::PolicyError>(())
 //! ```
 //!
-//! Start with `policy` (parsing), then read `rule` and `text_match` (matching a single value) and `search` (matching
-//! all keys of a policy against nested lists and objects).
+//! Start with `policy` (parsing), then read `rule` and `text_match` (matching a single value), `message` (the index of
+//! a message) and `search` (matching all keys of a policy against nested lists and objects).
 
 mod error;
 mod json;

@@ -39,6 +39,7 @@ pub enum Scope {
 pub struct FilterPolicy {
     /// At least one combination must match, with all its keys.
     combinations: Vec<Vec<Key>>,
+    comparisons: usize,
 }
 
 /// A key of a policy that a message fails.
@@ -73,7 +74,7 @@ pub(crate) struct Key {
 
 impl Key {
     fn wrong_type(&self, message: &Message) -> Option<WrongType> {
-        let found = type_of(message.first_at(&self.path)?)?;
+        let found = type_of(&message.leaves_at(&self.path).first()?.value)?;
         let needed: Vec<_> = self
             .rules
             .iter()
@@ -107,7 +108,16 @@ impl FilterPolicy {
         if sum > MAX_COMBINATIONS {
             return Err(PolicyError::TooComplex);
         }
-        Ok(FilterPolicy { combinations })
+        let rules = combinations.iter().flatten().flat_map(|key| &key.rules);
+        Ok(FilterPolicy {
+            comparisons: rules.map(Rule::comparisons).sum(),
+            combinations,
+        })
+    }
+
+    /// The most comparisons that the policy makes with one value of a message.
+    pub fn comparisons(&self) -> usize {
+        self.comparisons
     }
 
     /// Whether the policy has rules that earlier releases cannot parse: `wildcard`, `equals-ignore-case` within
@@ -130,11 +140,7 @@ impl FilterPolicy {
     pub fn mismatches(&self, message: &Message) -> Vec<Mismatch> {
         let fails = |key: &&Key| {
             message.is_bare
-                || !search::all_match(
-                    std::slice::from_ref(key),
-                    &message.values,
-                    Missing::NullAndEmpty,
-                )
+                || !search::all_match(std::slice::from_ref(key), message, Missing::NullAndEmpty)
         };
         let describe = |key: &Key| Mismatch {
             key: key.path.clone(),
@@ -155,7 +161,7 @@ impl FilterPolicy {
     }
 
     fn is_met(&self, message: &Message, missing: Missing) -> bool {
-        let is_met = |keys: &Vec<Key>| search::all_match(keys, &message.values, missing);
+        let is_met = |keys: &Vec<Key>| search::all_match(keys, message, missing);
         self.combinations.iter().any(is_met)
     }
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::error::PolicyError;
 use crate::json::{Json, Member};
+use crate::message::{Leaf, Rank};
 use crate::number::{Decimal, are_same};
 use crate::text_match::{TextMatch, folded};
 
@@ -62,6 +63,41 @@ impl Rule {
         match self {
             Rule::AnythingButWildcards(patterns) => patterns.len(),
             _ => 1,
+        }
+    }
+
+    /// The number of comparisons that it can make with one value.
+    pub(crate) fn comparisons(&self) -> usize {
+        match self {
+            Rule::AnythingBut(others) => others.len(),
+            Rule::AnythingButAffixes(others) | Rule::AnythingButWildcards(others) => others.len(),
+            Rule::AnythingButIgnoringCase(others) => others.len(),
+            _ => 1,
+        }
+    }
+
+    /// A part of these sorted values that contains all for which the rule holds.
+    pub(crate) fn candidates<'l>(&self, leaves: &'l [Leaf]) -> &'l [Leaf] {
+        let range = |first: Rank<'_>, is_in_range: &dyn Fn(Rank<'_>) -> bool| {
+            let rest = &leaves[leaves.partition_point(|it| Rank::of(&it.value) < first)..];
+            &rest[..rest.partition_point(|it| is_in_range(Rank::of(&it.value)))]
+        };
+        match self {
+            Rule::Equal(value) => range(Rank::of(value), &|it| it == Rank::of(value)),
+            Rule::Prefix(prefix) => range(
+                Rank::Text(prefix),
+                &|it| matches!(it, Rank::Text(text) if text.starts_with(prefix)),
+            ),
+            Rule::Numeric(bottom, top) => {
+                let rank = |bound: &Bound<Decimal>, otherwise| match bound {
+                    Bound::Included(number) | Bound::Excluded(number) => Rank::Number(*number),
+                    Bound::Unbounded => otherwise,
+                };
+                range(rank(bottom, Rank::Other), &|it| {
+                    it <= rank(top, Rank::Text(""))
+                })
+            }
+            _ => leaves,
         }
     }
 

@@ -13,6 +13,7 @@ use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::spread::Spreading;
+use zonemq_queue::state::State;
 use zonemq_raft::{GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
 use zonemq_sqs::shared::Links;
@@ -173,6 +174,19 @@ pub enum Authentication {
         /// Whether a cluster that is created now requires signatures.
         asks: bool,
     },
+}
+
+impl Authentication {
+    /// Whether signatures are required, given the state of the cluster's own group. Policies apply only if they are.
+    pub(crate) fn requires_signatures(self, cluster: &State) -> bool {
+        match self {
+            Authentication::AsBootstrapped { asks } => {
+                cluster.access_keys().requires_signatures() || (asks && cluster.is_new())
+            }
+            Authentication::Off | Authentication::Advise => false,
+            Authentication::On => true,
+        }
+    }
 }
 
 /// Whether bodies of new messages are encrypted.

@@ -43,6 +43,7 @@ use crate::leader::long_polling::Waiters;
 use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::ContractChecker;
+use crate::leader::topic_filters::FilterEvaluator;
 use crate::member_list::MemberList;
 use crate::member_list::stored_addresses::Trust;
 use crate::membership::rules_upgrade::RulesUpgrade;
@@ -225,7 +226,9 @@ impl Node {
             send_load: Arc::default(),
             admission: Admission::default(),
             contracts: ContractChecker::new(&world),
+            filters: FilterEvaluator::new(&world),
             bootstrap_barrier: bootstrap_barrier.clone(),
+            authentication: config.authentication,
             authorizer: Authorizer::default(),
             encryption: encryption.clone(),
             current_in_term: Arc::default(),

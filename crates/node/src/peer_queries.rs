@@ -80,14 +80,12 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Message(id) => json(&message_trace::message_in(inspection, all, id).await),
         GroupQuery::Body(id) => json(&message_trace::body_in(inspection, all, id).await),
         GroupQuery::Topics => json(&topics::topics_in(&all)),
-        GroupQuery::Recipients(message) => json(&topics::recipients_in(
-            &one,
-            &serde_json::from_value(message).ok()?,
-        )),
-        GroupQuery::Omissions(message) => json(&topics::omissions_in(
-            &one,
-            &serde_json::from_value(message).ok()?,
-        )),
+        GroupQuery::Recipients(message) => {
+            json(&topics::recipients_in(one, &serde_json::from_value(message).ok()?).await)
+        }
+        GroupQuery::Omissions(message) => {
+            json(&topics::omissions_in(one, &serde_json::from_value(message).ok()?).await)
+        }
         GroupQuery::Contents => json(&contents_in(&all)),
         GroupQuery::Report(queue) => json(&QueueReport::detailed(inspection, &queue).await),
         GroupQuery::PartitionReport(queue) => {

@@ -5,6 +5,7 @@
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
+mod decisions;
 pub(crate) mod error;
 mod event;
 pub(crate) mod outcome;
@@ -27,6 +28,7 @@ use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::time::{Millis, Seconds};
 use crate::topics::command::{Publication, SubscriptionsOf, TopicCommand};
 
+pub use decisions::Decisions;
 pub use error::{CommandError, MasterKeyError};
 pub use event::{Applied, Event, Moved};
 pub use outcome::{Notified, Outcome, Reply, Sending};
@@ -77,6 +79,9 @@ pub struct Request {
     /// it according to its free memory. It is stored beside the request, since rules 14.
     #[serde(skip)]
     pub max_bytes: Option<u32>,
+    /// What the leader has decided about published messages, if anything. It is stored beside the request, since rules 17.
+    #[serde(skip)]
+    pub decisions: Option<Box<Decisions>>,
     /// The command itself.
     pub command: Command,
 }
@@ -178,7 +183,7 @@ pub enum Command {
     ListDeadLetterSourceQueues {
         queue: QueueKey,
         /// Only sources after this one.
-        after: Option<QueueKey>,
+        after: Option<Box<QueueKey>>,
         /// The maximum number of queues to return, at least 1.
         limit: u16,
     },
@@ -186,7 +191,7 @@ pub enum Command {
     StartMessageMoveTask {
         source: QueueKey,
         /// Default: each message returns to its source queue.
-        destination: Option<QueueKey>,
+        destination: Option<Box<QueueKey>>,
         /// The maximum number of messages per second, 1 to 500. Default: no limit.
         max_per_second: Option<u16>,
     },

@@ -5,3 +5,4 @@ pub mod attributes;
 pub(crate) mod catalog;
 pub(crate) mod entry;
 mod lifecycle;
+pub mod withdrawn_grants;

@@ -26,13 +26,17 @@ use crate::cluster::access_keys::{AccessKeyCommand, AccessKeys};
 use crate::cluster::legacy_policies::{LegacyPolicies, PolicyOf};
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, RulesVersion};
-use crate::command::{Applied, Batch, Command, CommandError, Event, Outcome, Reply, Sending};
-use crate::ids::{MessageId, QueueKey};
+use crate::collections::paged_map::PagedMap;
+use crate::command::{
+    Applied, Batch, Command, CommandError, Decisions, Event, Outcome, Reply, Sending,
+};
+use crate::ids::{MessageId, QueueKey, RequestId};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::partition::Partitions;
 use crate::messages::redrive::move_task::MoveTasks;
 use crate::queues::access_policy::Permission;
 use crate::queues::catalog::Catalog;
+use crate::queues::withdrawn_grants::WithdrawnGrants;
 use crate::spread::SpreadQueues;
 use crate::state::clock::QueueClock;
 use crate::state::garbage::Garbage;
@@ -65,18 +69,22 @@ pub struct State {
     pub(crate) policies_without_partitions: LegacyPolicies,
     pub(crate) channels: Channels,
     pub(crate) spread: SpreadQueues,
+    /// The queues whose access policies can stop topics.
+    pub(crate) guarded_queues: PagedMap<QueueKey, Arc<WithdrawnGrants>>,
 }
 
 /// The context of a command: its inputs besides its parameters, and where it reports events.
 pub(crate) struct Context<'b> {
     /// Random bits of the batch.
     pub(crate) nonce: u128,
+    pub(crate) request: RequestId,
     /// The position of the request in the batch.
     pub(crate) ordinal: usize,
     /// The ids and content locations of the messages that the request sends.
     pub(crate) logged: &'b [LoggedMessage],
     /// See [`Request::max_bytes`](crate::command::Request::max_bytes).
     pub(crate) max_bytes: Option<u32>,
+    pub(crate) decisions: Option<&'b Decisions>,
     pub(crate) events: &'b mut Vec<Event>,
     /// Takes the data of purged and deleted queues.
     pub(crate) garbage: &'b mut Garbage,
@@ -192,9 +200,11 @@ impl State {
                 let earlier_events = events.len();
                 let context = &mut Context {
                     nonce: batch.nonce,
+                    request: request.id,
                     ordinal,
                     logged,
                     max_bytes: request.max_bytes,
+                    decisions: request.decisions.as_deref(),
                     events: &mut events,
                     garbage: &mut garbage,
                     budget: &mut budget,
@@ -297,18 +307,19 @@ impl State {
             Command::RemovePermission { queue, label } => {
                 let entry = self.catalog.find_mut(queue)?;
                 entry.remove_permission(now, label)?;
+                self.note_policy_change(queue);
                 self.update_partition_attributes(queue)
             }
             Command::ListDeadLetterSourceQueues {
                 queue,
                 after,
                 limit,
-            } => self.list_dead_letter_sources(queue, after.as_ref(), *limit),
+            } => self.list_dead_letter_sources(queue, after.as_deref(), *limit),
             Command::StartMessageMoveTask {
                 source,
                 destination,
                 max_per_second,
-            } => self.start_move_task(source, destination.as_ref(), *max_per_second, context),
+            } => self.start_move_task(source, destination.as_deref(), *max_per_second, context),
             Command::ListMessageMoveTasks { source, limit } => self.list_move_tasks(source, *limit),
             Command::CancelMessageMoveTask { source, task } => self.cancel_move_task(source, *task),
             Command::MoveMessages { source, task } => self.move_messages(source, *task, context),
@@ -348,6 +359,7 @@ impl State {
         };
         let entry = self.catalog.find_mut(queue)?;
         entry.add_permission(self.clock.now(), queue, permission)?;
+        self.note_policy_change(queue);
         self.update_partition_attributes(queue)
     }
 
@@ -419,9 +431,11 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
 }
 
 /// Whether a retry must get this reply instead of being executed again. An empty receive has handed out nothing, and its
-/// retry may find a message. Channels recognize repetitions themselves.
+/// retry may find a message. A publish with outdated filter results is retried with new ones. Channels recognize
+/// repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentLocation>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());
     let is_idempotent = matches!(command, Command::Group(_) | Command::Deliver(_));
-    command.changes_state() && !found_nothing && !is_idempotent
+    let is_outdated = matches!(reply, Err(CommandError::FiltersChanged));
+    command.changes_state() && !found_nothing && !is_outdated && !is_idempotent
 }

@@ -88,6 +88,7 @@ pub fn request(session: u64, sequence: u64, finished_below: u64, command: Comman
         finished_below,
         requester: None,
         max_bytes: None,
+        decisions: None,
         command,
     }
 }
@@ -137,8 +138,19 @@ impl LoggedState {
 
     /// Applies one command in a batch of its own.
     pub fn execute(&mut self, command: Command) -> Reply {
-        let batch = self.next_batch(command);
+        let mut batch = self.next_batch(command);
+        self.evaluate_filters(&mut batch.requests[0]);
         self.apply(&batch).0.remove(0)
+    }
+
+    /// Adds the results of the current filter policies to a publish, as the leader does.
+    pub fn evaluate_filters(&self, request: &mut Request) {
+        if let Command::Publish { topic, messages } = &request.command
+            && let Some(filters) = self.state.filters_of(topic)
+            && let Some((results, _)) = filters.evaluate(messages, || false)
+        {
+            request.decisions.get_or_insert_default().filters = Some(results);
+        }
     }
 
     /// Appends a batch to the log, applies it, and adds contents to the replies. After three of four batches, all

@@ -7,6 +7,7 @@ pub mod contract;
 pub mod endpoint;
 pub(crate) mod fan_out;
 mod fifo_topic;
+pub mod filters;
 mod memory;
 pub mod omission;
 mod publish;

@@ -259,6 +259,7 @@ fn correction(stamp: Millis, millis: u64) -> Payload {
         finished_below: 0,
         requester: None,
         max_bytes: None,
+        decisions: None,
         command: Command::SkipTime { millis },
     };
     let batch = Batch {

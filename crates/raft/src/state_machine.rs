@@ -292,6 +292,7 @@ fn go_by_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
             finished_below: 0,
             requester: None,
             max_bytes: None,
+            decisions: None,
             command: Command::RaiseRules { to },
         };
         let batch = Batch {

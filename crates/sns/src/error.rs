@@ -146,6 +146,10 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
             Kind::ServiceUnavailable,
             "Nothing was published, because too many messages are waiting for a subscribed queue whose nodes are unavailable or out of disk space. Try again later.",
         ),
+        CommandError::FiltersChanged => Error::new(
+            Kind::ServiceUnavailable,
+            format!("The publish was not completed, because {error}. Try again."),
+        ),
         CommandError::RequestAbandoned => Error::new(
             Kind::ServiceUnavailable,
             "The request was cancelled before it was executed. Try again.",

@@ -404,6 +404,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         | CommandError::IsSpread(_)
         | CommandError::CannotBeSpread
         | CommandError::NeedsDirectory
+        | CommandError::FiltersChanged
         | CommandError::AccessKey(_)
         | CommandError::Member(_) => Error::unexpected_reply(),
     }

@@ -57,7 +57,12 @@ pub(super) fn named_by_arn(command: &mut Command) -> Arns<'_> {
             source,
             destination,
             ..
-        } => (None, std::iter::once(source).chain(destination).collect()),
+        } => (
+            None,
+            std::iter::once(source)
+                .chain(destination.as_deref_mut())
+                .collect(),
+        ),
         Command::ListMessageMoveTasks { source, .. }
         | Command::CancelMessageMoveTask { source, .. } => (None, vec![source]),
         Command::Topic(command) => in_subscription(command),

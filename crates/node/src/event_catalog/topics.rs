@@ -2,7 +2,6 @@
 //! run that shows which subscriptions would receive a message.
 
 use std::collections::BTreeMap;
-use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
@@ -260,13 +259,13 @@ pub(super) async fn recipients(
 ) -> Result<Json<Recipients>, Refusal> {
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
-    let found = question.ask(&node.router, route, |it| ready(recipients_in(&it, &event)));
+    let found = question.ask(&node.router, route, |it| recipients_in(it, &event));
     let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
     // A node of an earlier release does not answer this query, and the reasons are then left out.
     let question = GroupQuery::Omissions(json!(event));
     let omissions = question
-        .ask(&node.router, route, |it| ready(omissions_in(&it, &event)))
+        .ask(&node.router, route, |it| omissions_in(it, &event))
         .await;
     Ok(Json(Recipients {
         recipients,
@@ -275,24 +274,27 @@ pub(super) async fn recipients(
 }
 
 /// The ids of the subscriptions that would receive a message, or `None` if the topic does not exist.
-pub(crate) fn recipients_in(replica: &LeaderService, event: &TestMessage) -> Option<Vec<String>> {
+pub(crate) async fn recipients_in(
+    replica: Arc<LeaderService>,
+    event: &TestMessage,
+) -> Option<Vec<String>> {
     let (topic, content) = (event.topic.key(), event.content());
-    let recipients = replica
-        .group
-        .read(|state| state.recipients_of(&topic, &content))?;
+    let state = replica.group.read(Clone::clone);
+    let evaluate = move || state.recipients_of(&topic, &content);
+    let recipients = replica.filters.on_another_thread(evaluate).await??;
     Some(recipients.iter().map(ToString::to_string).collect())
 }
 
-pub(crate) fn omissions_in(
-    replica: &LeaderService,
+pub(crate) async fn omissions_in(
+    replica: Arc<LeaderService>,
     event: &TestMessage,
 ) -> BTreeMap<String, String> {
     let (topic, content) = (event.topic.key(), event.content());
-    let omissions = replica
-        .group
-        .read(|state| state.omissions_of(&topic, &content));
+    let state = replica.group.read(Clone::clone);
+    let evaluate = move || state.omissions_of(&topic, &content);
+    let omissions = replica.filters.on_another_thread(evaluate).await;
+    let omissions = omissions.into_iter().flatten();
     omissions
-        .iter()
         .map(|(id, why)| (id.to_string(), why.to_string()))
         .collect()
 }

@@ -57,12 +57,11 @@ pub(super) fn timeline_of(
             }
             EventKind::Copied { original, .. } => life.push(arrived(*at, queue, *original)),
             EventKind::NotCopied { why, .. } => {
-                life.push(event_at(
-                    *at,
-                    "not_copied",
-                    queue,
-                    not_delivered(queue, why),
-                ));
+                let event = match why {
+                    Miss::Duplicate => "duplicate",
+                    Miss::Filtered(_) | Miss::Rejected(_) => "not_copied",
+                };
+                life.push(event_at(*at, event, queue, not_delivered(queue, why)));
             }
             EventKind::Published { .. } => {}
             EventKind::Sent(_) => {
@@ -167,6 +166,7 @@ pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
         Miss::Filtered(Some(reason)) => format!("its filter rejected it, because {reason}"),
         Miss::Filtered(None) => "its filter rejected it".to_owned(),
         Miss::Rejected(why) => format!("the queue {why}"),
+        Miss::Duplicate => "the queue dropped it as a duplicate".to_owned(),
     };
     format!("not delivered to {}: {why}", subscriber(queue))
 }

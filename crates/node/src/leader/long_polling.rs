@@ -258,7 +258,7 @@ impl Waiters {
         self,
         time: QueueTime,
         mut events: mpsc::Receiver<EntryEvents>,
-        on_batch: impl Fn(&EntryEvents),
+        on_batch: impl Fn(&mut EntryEvents),
         readiness: impl Fn(&QueueKey) -> Readiness,
     ) {
         loop {
@@ -274,8 +274,8 @@ impl Waiters {
             };
             tokio::select! {
                 batch = events.recv() => match batch {
-                    Some(batch) => {
-                        on_batch(&batch);
+                    Some(mut batch) => {
+                        on_batch(&mut batch);
                         let mut lists = self.locked();
                         for event in batch.events {
                             lists.take_event(event);

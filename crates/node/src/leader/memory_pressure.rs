@@ -1,16 +1,30 @@
 //! Slows down or refuses sends and publishes while the memory is nearly full, before they reach the backlog.
 
-use zonemq_queue::command::Request;
+use zonemq_queue::command::{CommandError, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
+use zonemq_raft::ProposeError;
 
 use super::service::LeaderService;
 use crate::space::memory::Verdict;
 use crate::space::slowdown;
 
 impl LeaderService {
+    /// The error for a request whose messages the nodes have no memory for. `None` if it may be proposed.
+    pub(super) async fn refusal_for_memory(
+        &self,
+        request: &Request,
+    ) -> Result<Option<CommandError>, ProposeError> {
+        if self.has_memory_for(request).await {
+            return Ok(None);
+        }
+        // Only a confirmed leader may refuse: a deposed one would not know that a purge has freed the memory.
+        self.confirm_leadership().await?;
+        Ok(Some(CommandError::MemoryFull))
+    }
+
     /// Whether a request may be proposed, after waiting if it must.
-    pub(super) async fn has_memory_for(&self, request: &Request) -> bool {
+    async fn has_memory_for(&self, request: &Request) -> bool {
         match self.verdict(request) {
             Verdict::Accept => true,
             // Boxed, so that the future of other sends stays small. Judged again after the wait, since memory may have

@@ -1,6 +1,7 @@
 //! The work of a group's leader: executes commands, lets receivers wait, and runs background tasks for queues.
 //!
-//! `service` is the entry point for the requests of `protocol`. `receives` and `long_polling` are the path of a receive.
+//! `service` is the entry point for the requests of `protocol`. `receives` and `long_polling` are the path of a receive,
+//! and `publishing` that of a publish.
 
 mod alarms;
 mod announcements;
@@ -13,6 +14,7 @@ pub(crate) mod message_moves;
 pub(crate) mod pace;
 mod partitions;
 pub(crate) mod protocol;
+mod publishing;
 pub(crate) mod queue_group;
 mod receives;
 pub(crate) mod request_ids;
@@ -20,3 +22,4 @@ pub(crate) mod send_load;
 pub(crate) mod service;
 pub(crate) mod spreading;
 pub(crate) mod topic_contracts;
+pub(crate) mod topic_filters;

@@ -40,6 +40,7 @@ impl LeaderService {
             topic_counts: Arc::default(),
             queue_history: QueueHistory::default(),
             contracts: self.contracts.for_another_group(),
+            filters: self.filters.for_another_group(),
             send_load: Arc::default(),
             current_in_term: Arc::default(),
             awaited_entry: Arc::default(),

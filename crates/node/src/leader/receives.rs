@@ -205,7 +205,8 @@ impl LeaderService {
 
     /// Takes as many waiting receives as the messages of a send or publish can satisfy, to be proposed in the same
     /// entry. If messages remain and receivers still wait, it also announces the send.
-    pub(super) fn waiting_receives(&self, command: &Command) -> (Vec<Attached>, Vec<Announcement>) {
+    pub(super) fn waiting_receives(&self, request: &Request) -> (Vec<Attached>, Vec<Announcement>) {
+        let command = &request.command;
         let (mut receives, mut offers_left) = (Vec::new(), MAX_OFFERS);
         let mut announcements = Vec::new();
         let mut attach = |queue: &QueueKey, mut messages: usize| {
@@ -245,11 +246,15 @@ impl LeaderService {
         match command {
             Command::SendMessages { queue, messages } => attach(queue, messages.len()),
             Command::Publish { topic, messages } if !self.waiters.is_empty() => {
-                let has_receiver = |queue: &QueueKey| self.waiters.at(queue) > 0;
-                let copies = self
-                    .group
-                    .read(|state| state.matching_queues(topic, messages, has_receiver));
-                for (queue, count) in copies.take(MAX_OFFERS) {
+                let copies: Vec<_> = self.group.read(|state| {
+                    state
+                        .matching_queues(topic, messages, request.decisions.as_deref())
+                        .filter(|(queue, _)| self.waiters.at(queue) > 0)
+                        .take(MAX_OFFERS)
+                        .map(|(queue, count)| (queue.clone(), count))
+                        .collect()
+                });
+                for (queue, count) in copies {
                     attach(&queue, count);
                 }
             }

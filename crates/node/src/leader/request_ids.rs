@@ -110,6 +110,7 @@ impl LoneTicket {
             finished_below: self.id.sequence,
             requester: None,
             max_bytes: None,
+            decisions: None,
             command,
         })
     }
@@ -148,6 +149,7 @@ impl Ticket {
             finished_below: numbers.open.front().copied().unwrap_or(self.sequence),
             requester: None,
             max_bytes: None,
+            decisions: None,
             command,
         })
     }

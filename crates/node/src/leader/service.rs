@@ -4,19 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::Instant;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::message::{Content, ContentLocation};
-use zonemq_queue::state::State;
-use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::{CopyState, EntryEvents, Group, Leadership, ProposeError};
 
 use super::arrivals::Arrivals;
@@ -26,8 +22,10 @@ use super::protocol::{LeaderReply, LeaderRequest};
 use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
+use super::topic_filters::FilterEvaluator;
 use crate::admission::Admission;
 use crate::body_memory::BodyMemory;
+use crate::config::Authentication;
 use crate::encryption::message_bodies::Encryption;
 use crate::mistakes::Mistakes;
 use crate::policies::authorizer::{Authorizer, States};
@@ -39,10 +37,6 @@ use crate::statistics::message_counts::{CountedRequest, MessageCounters};
 use crate::statistics::partition_readings::PartitionReadings;
 use crate::statistics::queue_history::QueueHistory;
 use crate::statistics::topic_counts::TopicCounts;
-
-/// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
-/// They will be slow too, and the publish could time out although it is stored.
-const SLOW_PUBLISH: Duration = Duration::from_secs(3);
 
 /// Serves requests for one Raft group while this node leads.
 #[derive(Clone, Debug)]
@@ -72,7 +66,9 @@ pub(crate) struct LeaderService {
     pub(crate) send_load: Arc<SendLoad>,
     pub(crate) admission: Admission,
     pub(crate) contracts: ContractChecker,
+    pub(crate) filters: FilterEvaluator,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
+    pub(crate) authentication: Authentication,
     pub(crate) authorizer: Authorizer,
     pub(crate) encryption: Encryption,
     /// The last term in which this node led, and had applied all entries of its predecessors.
@@ -130,6 +126,7 @@ impl LeaderService {
             if !is_part && self.lacks_partition_for(delivery) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             }
+            Box::pin(self.add_denials(&mut request)).await?;
         }
         // Access policies apply only to callers whose signature was verified.
         let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
@@ -156,11 +153,13 @@ impl LeaderService {
                 return Ok(LeaderReply::Done(reply));
             }
         }
+        if matches!(request.command, Command::Publish { .. }) {
+            // Boxed, so that the future of a send stays small.
+            return Box::pin(self.publish(request)).await.map(LeaderReply::Done);
+        }
         // Checked before the load is measured, so that a queue whose sends are slowed down does not count as busy.
-        if !self.has_memory_for(&request).await {
-            // Only a confirmed leader may refuse: a deposed one would not know that a purge has freed the memory.
-            self.confirm_leadership().await?;
-            return Ok(LeaderReply::Done(Err(CommandError::MemoryFull)));
+        if let Some(refusal) = self.refusal_for_memory(&request).await? {
+            return Ok(LeaderReply::Done(Err(refusal)));
         }
         self.topic_counts.forget_if_deleted_by(&request.command);
         let counted = self.counted(&request.command);
@@ -246,7 +245,10 @@ impl LeaderService {
         events: mpsc::Receiver<EntryEvents>,
     ) {
         let leadership = self.group.leadership();
-        let count = |entry: &EntryEvents| {
+        let count = |entry: &mut EntryEvents| {
+            if entry.is_proposed_here {
+                self.filters.explain(&mut entry.events);
+            }
             let events = &entry.events;
             for event in events {
                 if let Event::Appended { to, .. } = event {
@@ -309,7 +311,14 @@ impl LeaderService {
 
     /// Proposes a command of this node about the group or its channels to other groups, and ignores its result.
     pub(crate) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
-        self.propose_own(Command::Group(Box::new(command))).await
+        let ticket = self.session.begin();
+        let offers_copies =
+            matches!(&command, GroupCommand::Acknowledge(it) if !it.refused.is_empty());
+        let mut request = ticket.request(Command::Group(Box::new(command)));
+        if offers_copies {
+            self.add_denials(&mut request).await?;
+        }
+        self.group.propose(request).await.map(drop)
     }
 
     /// Checks a command's permissions and referenced queues without executing it. Only a confirmed leader knows all of
@@ -352,16 +361,12 @@ impl LeaderService {
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)
             }
-            Command::SendMessages { .. } | Command::Publish { .. } | Command::Deliver(_)
-                if self.refuses_sends() =>
-            {
+            Command::SendMessages { .. } | Command::Deliver(_) if self.refuses_sends() => {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
             }
             Command::SendMessages { .. } => {
                 self.propose_encrypted(request).await.map(LeaderReply::Done)
             }
-            // Boxed, so that the future of a send stays small.
-            Command::Publish { .. } => Box::pin(self.publish(request)).await,
             // Boxed, so that the future of a send is smaller than that of a receive.
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
             Command::DeleteMessages { .. } if request.id.is_resumable() => {
@@ -369,6 +374,9 @@ impl LeaderService {
             }
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
+                if request.command.topic().is_some() && request.command.changes_state() {
+                    Box::pin(self.filters.admit_change()).await;
+                }
                 let queue = request.command.queue().cloned();
                 let reply = self.group.propose(request).await?;
                 Box::pin(self.spread_if_all_are(queue)).await?;
@@ -406,40 +414,18 @@ impl LeaderService {
 
     /// Encrypts the messages in a command where encryption applies, and proposes it together with the receives that
     /// wait for them.
-    async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
+    pub(super) async fn propose_encrypted(
+        &self,
+        mut request: Box<Request>,
+    ) -> Result<Reply, ProposeError> {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
             return Ok(Err(why.into()));
         }
-        let (receives, _announcements) = self.waiting_receives(&request.command);
+        let (receives, _announcements) = self.waiting_receives(&request);
+        // Under earlier rules, a node may be unable to read decisions, and evaluates the filter policies itself.
+        let logs_decisions = || self.group.read(|it| it.cluster().rules.log_decisions());
+        request.decisions.take_if(|_| !logs_decisions());
         self.group.propose_with(request, receives).await
-    }
-
-    /// Checks a publish against its topic's contract, and proposes it. The state machine does not check contracts,
-    /// since another release may interpret a schema differently.
-    async fn publish(&self, request: Box<Request>) -> Result<LeaderReply, ProposeError> {
-        if let Command::Publish { topic, messages } = &request.command {
-            let contract = |state: &State| {
-                let contract = state.topics().get(topic)?.contract()?;
-                Some(contract.to_owned())
-            };
-            if let Some(contract) = self.group.read(contract)
-                && let Some(why) = self.contracts.check(topic, contract, messages).await
-            {
-                let refusal = CommandError::from(TopicError::ContractIsBroken { why });
-                return Ok(LeaderReply::Done(Err(refusal)));
-            }
-        }
-        // Encryption must see the current subscriptions: a body to which filters refer must not be encrypted.
-        self.ensure_current().await?;
-        let began = Instant::now();
-        Ok(LeaderReply::Done(
-            match self.propose_encrypted(request).await? {
-                Ok(Outcome::Sending(sending)) if began.elapsed() > SLOW_PUBLISH => {
-                    Ok(sending.outcome)
-                }
-                reply => self.after_arrival(reply).await,
-            },
-        ))
     }
 
     /// Waits until a new leader has applied all that its predecessors acknowledged. After a restart, its state is that of

@@ -109,10 +109,11 @@ fn labels(topic: &TopicKey) -> Labels {
     vec![("account", account), ("region", region), ("topic", name)]
 }
 
-fn by_result(counts: CopyCounts) -> [(&'static str, u64); 4] {
+fn by_result(counts: CopyCounts) -> [(&'static str, u64); 5] {
     [
         ("delivered", counts.delivered),
         ("filtered", counts.filtered),
+        ("duplicate", counts.duplicate),
         ("dead_lettered", counts.dead_lettered),
         ("dropped", counts.dropped),
     ]

@@ -6,6 +6,8 @@
 //! repair a policy. The leader evaluates policies, since it has the newest ones. If signatures are not required, none
 //! applies.
 
+mod deliveries;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
 use std::sync::Arc;
@@ -16,11 +18,11 @@ use zonemq_queue::cluster::access_keys::KeyStatus;
 use zonemq_queue::cluster::legacy_policies::PolicyOf;
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError};
-use zonemq_queue::ids::{QueueKey, TopicKey};
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 
-use super::condition_keys::{RequestContext, SNS_PRINCIPAL, arn, delivery_value};
+use super::condition_keys::{RequestContext, arn};
 use super::requested_actions::{RequestedAction, requested_actions};
 
 /// The capacity of each cache of parsed policies, which is cleared when it is full. A busy node needs fewer.
@@ -152,10 +154,10 @@ impl Authorizer {
         };
         for requested in requested_actions(state, by, command) {
             let action = display_name(&requested.action);
-            let allows_topic = |topic| self.allows_topic(state, &requested, topic, now);
+            let allows = |(topic, queue)| self.allows_delivery(state, topic, queue, now);
             let why = match self.decide(&requested, &context, key_policy).0 {
                 Decision::Allowed => continue,
-                _ if requested.topic.is_some_and(allows_topic) => continue,
+                _ if requested.delivery.is_some_and(allows) => continue,
                 Decision::Denied(Kind::Resource) => {
                     "with an explicit deny in a resource-based policy".to_owned()
                 }
@@ -172,29 +174,6 @@ impl Authorizer {
             return Err(refusal(by, who, &requested, why));
         }
         Ok(())
-    }
-
-    /// Whether the policy of a queue allows a topic to send to it.
-    fn allows_topic(
-        &self,
-        state: &State,
-        requested: &RequestedAction<'_>,
-        topic: &TopicKey,
-        now: Millis,
-    ) -> bool {
-        let policy = requested.policy.and_then(|text| {
-            let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
-            self.read(Kind::Resource, text, age)
-        });
-        let says = policy.map(|policy| {
-            policy.evaluate(&Request {
-                caller: Caller::Service(SNS_PRINCIPAL),
-                action: &requested.action,
-                resource: &requested.resource,
-                context: &|key| delivery_value(state, topic, requested, now, key),
-            })
-        });
-        matches!(says, Some(PolicyDecision::Allow(_)))
     }
 
     /// Decides on an action of a caller, whose access key has the policy `key_policy`, or none.

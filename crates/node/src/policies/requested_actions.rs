@@ -18,9 +18,9 @@ pub(super) struct RequestedAction<'r> {
     /// The action that covered this one in earlier releases. It is still sufficient for an access key with a [policy from
     /// that time](zonemq_queue::cluster::legacy_policies).
     pub(super) legacy_action: Option<&'static str>,
-    /// Set if the action is the permission of this topic to send to a subscribed queue. The queue's policy may grant it
+    /// Set if the action is the permission of this topic to send to this queue. The queue's policy may grant it
     /// either to the topic or to the caller.
-    pub(super) topic: Option<&'r TopicKey>,
+    pub(super) delivery: Option<(&'r TopicKey, &'r QueueKey)>,
 }
 
 /// All actions that a command requires. An internal command requires none. Most actions on a queue or topic that does not
@@ -44,7 +44,7 @@ pub(super) fn requested_actions<'r>(
         } => {
             let taken = ["ReceiveMessage", "DeleteMessage", "GetQueueAttributes"];
             let taken = taken.map(|action| (source, action));
-            let others = destination.iter().map(|queue| (queue, "SendMessage"));
+            let others = destination.as_deref().map(|queue| (queue, "SendMessage"));
             let each = taken.into_iter().chain(others);
             each.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action))
                 .collect()
@@ -137,12 +137,12 @@ impl<'r> RequestedAction<'r> {
             policy: state.queue_policy(queue)?,
             of: Some(PolicyOf::Queue(queue)),
             legacy_action: None,
-            topic: None,
+            delivery: None,
         })
     }
 
     /// The action that a topic needs to send to a queue, which need not exist yet.
-    fn to_deliver(
+    pub(super) fn to_deliver(
         state: &'r State,
         topic: &'r TopicKey,
         queue: &'r QueueKey,
@@ -154,7 +154,7 @@ impl<'r> RequestedAction<'r> {
             policy: state.queue_policy(queue).flatten(),
             of: Some(PolicyOf::Queue(queue)),
             legacy_action: None,
-            topic: Some(topic),
+            delivery: Some((topic, queue)),
         }
     }
 
@@ -168,7 +168,7 @@ impl<'r> RequestedAction<'r> {
             policy: None,
             of: None,
             legacy_action: None,
-            topic: None,
+            delivery: None,
         }
     }
 
@@ -264,7 +264,7 @@ impl<'r> RequestedAction<'r> {
             policy: state.topics().get(topic)?.policy(),
             of: Some(PolicyOf::Topic(topic)),
             legacy_action: None,
-            topic: None,
+            delivery: None,
         })
     }
 }

@@ -259,6 +259,7 @@ mod tests {
                 finished_below: 2,
                 requester: None,
                 max_bytes: None,
+                decisions: None,
                 command: Command::AdvanceClock { millis: 9 },
             })
         };

@@ -103,7 +103,7 @@ impl Refused {
     /// always pass.
     fn verdict(
         &self,
-        command: &Command,
+        request: &Request,
         group: GroupId,
         state: &State,
         is_consumed: impl Fn(&QueueKey) -> bool,
@@ -127,7 +127,7 @@ impl Refused {
                 Verdict::Refuse
             }
         };
-        match command {
+        match &request.command {
             Command::SendMessages { .. } | Command::Publish { .. }
                 if self.groups.contains(&group) =>
             {
@@ -137,11 +137,9 @@ impl Refused {
             Command::Publish { topic, .. } if self.topics.contains(&**topic) => Verdict::Refuse,
             Command::Publish { topic, messages } => {
                 let has_copy = |verdict: &Verdict| {
-                    let is_candidate = |queue: &QueueKey| of_queue(queue) == *verdict;
-                    state
-                        .matching_queues(topic, messages, is_candidate)
-                        .next()
-                        .is_some()
+                    let decisions = request.decisions.as_deref();
+                    let mut queues = state.matching_queues(topic, messages, decisions);
+                    queues.any(|(queue, _)| of_queue(queue) == *verdict)
                 };
                 let worst = [Verdict::Refuse, Verdict::SlowDown]
                     .into_iter()
@@ -191,7 +189,7 @@ impl MemoryMonitor {
                 return Verdict::Accept;
             }
             let is_consumed = |queue: &QueueKey| is_consumed(state, queue);
-            refused.verdict(&request.command, group.id(), state, is_consumed)
+            refused.verdict(request, group.id(), state, is_consumed)
         })
     }
 
@@ -266,7 +264,8 @@ mod tests {
             messages: vec![Publication { message, part }],
         };
         let is_consumed = |queue: &QueueKey| consumed.contains(&queue.name.as_str());
-        [send, publish].map(|it| refused.verdict(&it, GroupId::CLUSTER, &logged.state, is_consumed))
+        let requests = [send, publish].map(|it| testing::request(1, 1, 0, it));
+        requests.map(|it| refused.verdict(&it, GroupId::CLUSTER, &logged.state, is_consumed))
     }
 
     #[test]

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use zonemq_queue::time::Millis;
-use zonemq_queue::topics::report::FilterInput;
-use zonemq_queue::topics::subscription::Filter;
+use zonemq_queue::topics::omission::Omission;
 
-/// The maximum number of explanations per second. Explaining a filter costs more than evaluating it.
+/// The maximum number of explanations per second.
 const MAX_PER_SECOND: usize = 1_000;
 /// The maximum number of different explanations that are kept.
 const MAX_REASONS: usize = 1_000;
@@ -24,15 +23,10 @@ pub(super) struct FilterReasons {
 }
 
 impl FilterReasons {
-    /// Explains why `filter` rejects a message. Returns `None` if this second's budget is spent, or if the explanation is
-    /// new and [`MAX_REASONS`] are kept already.
-    pub(super) fn explain(
-        &mut self,
-        now: Millis,
-        input: &FilterInput,
-        filter: &Filter,
-    ) -> Option<Arc<str>> {
-        self.admit(now, || input.omission_by(filter).to_string())
+    /// The text of a reason. Returns `None` if this second's budget is spent, or if the text is new and [`MAX_REASONS`] are
+    /// kept already.
+    pub(super) fn explain(&mut self, now: Millis, why: &Omission) -> Option<Arc<str>> {
+        self.admit(now, || why.to_string())
     }
 
     fn admit(&mut self, now: Millis, reason: impl FnOnce() -> String) -> Option<Arc<str>> {

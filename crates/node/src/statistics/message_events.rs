@@ -95,6 +95,8 @@ pub(crate) enum Miss {
     /// The subscription's filter policy has rejected the message. Under load, the explanation may be missing.
     Filtered(Option<Arc<str>>),
     Rejected(Rejection),
+    /// The FIFO queue has dropped the copy as a duplicate.
+    Duplicate,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -126,26 +128,33 @@ impl MessageEvents {
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         if let Some(publish) = &report.published {
-            let is_lost = |it: &&_| matches!(it, CopyResult::Filtered(_) | CopyResult::Dropped);
+            let is_lost = |it: &&_| {
+                matches!(
+                    it,
+                    CopyResult::Filtered(_) | CopyResult::Duplicate(_) | CopyResult::Dropped
+                )
+            };
             let kind = EventKind::Published {
                 message,
                 topic: Arc::clone(&report.topic),
                 subscriptions: u32::try_from(publish.subscriptions).unwrap_or(u32::MAX),
-                is_taken: results.clone().filter(is_lost).count() < publish.subscriptions,
+                is_taken: results.filter(is_lost).count() < publish.subscriptions,
             };
             let queue = None;
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
-        for result in results {
+        for (id, result) in &report.results {
             let (queue, why) = match result {
                 CopyResult::Filtered(by) => {
-                    let both = report.published.as_ref().zip(by.filter.as_ref());
-                    let reason = both.and_then(|(publish, filter)| {
-                        buffer.reasons.explain(at, &publish.input, filter)
-                    });
+                    let why = report
+                        .published
+                        .as_ref()
+                        .and_then(|it| it.omissions.get(id));
+                    let reason = why.and_then(|why| buffer.reasons.explain(at, why));
                     (&by.queue, Miss::Filtered(reason))
                 }
                 CopyResult::Rejected(queue, why) => (queue, Miss::Rejected(*why)),
+                CopyResult::Duplicate(queue) => (queue, Miss::Duplicate),
                 _ => continue,
             };
             let (original, queue) = (message, Some(Arc::clone(queue)));

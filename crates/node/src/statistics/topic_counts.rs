@@ -12,15 +12,12 @@ use zonemq_queue::topics::Topics;
 use zonemq_queue::topics::command::TopicCommand;
 use zonemq_queue::topics::omission::Omission;
 use zonemq_queue::topics::report::{CopyResult, Rejection};
-use zonemq_queue::topics::subscription::Filter;
+use zonemq_queue::topics::subscription::{Filter, Subscription};
 
 use crate::mistakes::{Mistake, Mistakes};
 
 /// A rate is the mean over this many whole seconds, like the rates of queues.
 const RATE_SECONDS: u32 = 10;
-/// The maximum number of filters whose explanation is renewed for one log entry. Explaining a filter costs more than
-/// evaluating it, so each is also renewed at most once a second.
-const EXPLAINED_PER_ENTRY: usize = 50;
 
 /// The counts of the topics in one group.
 #[derive(Debug, Default)]
@@ -68,6 +65,7 @@ impl Rate {
 pub(crate) struct CopyCounts {
     pub(crate) delivered: u64,
     pub(crate) filtered: u64,
+    pub(crate) duplicate: u64,
     pub(crate) dead_lettered: u64,
     pub(crate) dropped: u64,
 }
@@ -77,8 +75,8 @@ pub(crate) struct SubscriptionTraffic {
     pub(crate) counts: CopyCounts,
     /// The last failure since the last delivery.
     failure: Option<Failure>,
-    /// Why a recent message was filtered out, the filter that did so, and when.
-    omission: Option<(Omission, Filter, Millis)>,
+    /// Why a recent message was filtered out, and the subscription as it was then.
+    omission: Option<(Omission, Arc<Subscription>)>,
     is_filtered_since_delivery: bool,
 }
 
@@ -99,7 +97,7 @@ impl SubscriptionTraffic {
         let omission = self
             .omission
             .as_ref()
-            .filter(|(_, by, _)| self.is_filtered_since_delivery && filter == Some(by));
+            .filter(|(_, by)| self.is_filtered_since_delivery && filter == by.filter.as_ref());
         let omission = omission.map(|(why, ..)| (why.to_string(), why.is_of_form()));
         let failure = self.failure.as_ref().map(|failure| match failure {
             Failure::Queue(queue, Rejection::NoQueue) if has_queue => {
@@ -140,6 +138,7 @@ impl TopicTraffic {
                 it.failure = Some(Failure::Queue(queue.clone(), *why));
                 it.is_filtered_since_delivery = false;
             }
+            CopyResult::Duplicate(_) => it.counts.duplicate += 1,
             CopyResult::DeadLettered => it.counts.dead_lettered += 1,
             CopyResult::Dropped => it.counts.dropped += 1,
         }
@@ -151,7 +150,6 @@ impl TopicCounts {
     /// Counts the publishes and their results among the events of a log entry. Messages that were dropped after a queue
     /// had rejected them are also reported to `mistakes`.
     pub(crate) fn count(&self, events: &[Event], now: Millis, mistakes: &Mistakes) {
-        let mut explained = 0;
         for event in events {
             let Event::FannedOut(report) = event else {
                 continue;
@@ -169,13 +167,13 @@ impl TopicCounts {
                     mistakes.note(Mistake::Dropped(report.topic.clone(), queue.clone(), *why));
                 } else if let (CopyResult::Filtered(by), Some(publish)) =
                     (result, &report.published)
-                    && it.omission.as_ref().is_none_or(|(.., at)| {
-                        explained < EXPLAINED_PER_ENTRY && at.as_seconds() < now.as_seconds()
-                    })
+                    && let Some(why) = publish.omissions.get(id)
+                    && it
+                        .omission
+                        .as_ref()
+                        .is_none_or(|(old, of)| old != why || !Arc::ptr_eq(of, by))
                 {
-                    explained += 1;
-                    it.omission = (by.filter.clone())
-                        .map(|filter| (publish.input.omission_by(&filter), filter, now));
+                    it.omission = Some((why.clone(), Arc::clone(by)));
                 }
             }
         }
@@ -238,7 +236,7 @@ impl TopicCounts {
 #[cfg(test)]
 mod tests {
     use zonemq_queue::testing::queue_key;
-    use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope, Subscription};
+    use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 
     use super::*;
 

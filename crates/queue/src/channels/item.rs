@@ -85,7 +85,7 @@ impl Item {
     }
 
     /// The queues that the message is for.
-    pub(super) fn destinations(&self) -> impl Iterator<Item = &Arc<QueueKey>> {
+    pub(crate) fn destinations(&self) -> impl Iterator<Item = &Arc<QueueKey>> {
         let (one, many) = match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) => (Some(&it.to), &[][..]),
             Kind::Published(_, recipients) => (None, &recipients[..]),

@@ -158,8 +158,7 @@ pub struct Acknowledgement {
     pub refused: Vec<Refusal>,
 }
 
-/// Says that a queue did not take an item: the queue does not exist, rejects the message, or leaves it to the owner of
-/// its message group, or the message has arrived without its content.
+/// Says that a queue did not take an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Refusal {
@@ -167,27 +166,43 @@ pub struct Refusal {
     pub(super) item: u64,
     /// The index of the queue among the item's recipients. Only a published message has several.
     pub(super) recipient: u32,
-    /// Whether the home of a spread FIFO queue has left the message to the owner of its message group. Since rules 13.
-    pub(super) is_passed_on: bool,
+    pub(super) reason: Reason,
 }
 
-/// The bit that encodes `is_passed_on` in the number of the recipient, so that other refusals keep the encoding of
-/// earlier formats.
-const PASSED_ON: u64 = 1 << u32::BITS;
+/// The reason of a [`Refusal`]. Its number is encoded above the 32 bits of the recipient.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Reason {
+    /// The queue does not exist or rejects the message, or the message has arrived without its content.
+    Rejected = 0,
+    /// The home of a spread FIFO queue has left the message to the owner of its message group. Since rules 13.
+    PassedOn = 1,
+    /// The queue's access policy denies the topic. Since rules 17.
+    Denied = 2,
+    /// The FIFO queue has dropped a published message as a duplicate. Since rules 17.
+    Duplicate = 3,
+}
 
 impl From<(u64, u64)> for Refusal {
-    fn from((item, recipient): (u64, u64)) -> Refusal {
+    fn from((item, both): (u64, u64)) -> Refusal {
+        #[expect(clippy::cast_possible_truncation, reason = "these are its bits")]
+        let recipient = both as u32;
+        let reason = match both >> u32::BITS {
+            1 => Reason::PassedOn,
+            2 => Reason::Denied,
+            3 => Reason::Duplicate,
+            _ => Reason::Rejected,
+        };
         Refusal {
             item,
-            recipient: u32::try_from(recipient & !PASSED_ON).unwrap_or(u32::MAX),
-            is_passed_on: recipient & PASSED_ON != 0,
+            recipient,
+            reason,
         }
     }
 }
 
 impl From<Refusal> for (u64, u64) {
     fn from(refusal: Refusal) -> (u64, u64) {
-        let flag = if refusal.is_passed_on { PASSED_ON } else { 0 };
-        (refusal.item, u64::from(refusal.recipient) | flag)
+        let reason = (refusal.reason as u64) << u32::BITS;
+        (refusal.item, reason | u64::from(refusal.recipient))
     }
 }

@@ -5,7 +5,7 @@
 use zonemq_bug_injection::{Bug, is_injected};
 
 use super::item::{Item, Kind, Transfer};
-use super::protocol::{Acknowledgement, Delivery, Refusal};
+use super::protocol::{Acknowledgement, Delivery, Reason, Refusal};
 use crate::command::Outcome;
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::state::{Context, State};
@@ -42,14 +42,14 @@ impl State {
                 channel.next = end.saturating_add(1);
                 channel.latest = channel.latest.max(item.appended_at);
                 let offered = self.take_item(item, logged.copied(), &mut fan_out, context);
-                let refused = (0..).zip(offered).filter(|(_, it)| *it != Offered::Taken);
-                channel
-                    .refused
-                    .extend(refused.map(|(recipient, offered)| Refusal {
+                let refusals = (0..).zip(offered).filter_map(|(recipient, offered)| {
+                    Some(Refusal {
                         item: end,
                         recipient,
-                        is_passed_on: offered != Offered::Rejected,
-                    }));
+                        reason: self.reason_to_refuse(offered)?,
+                    })
+                });
+                channel.refused.extend(refusals);
             }
             end = end.saturating_add(1);
         }
@@ -62,6 +62,18 @@ impl State {
             end,
             refused,
         }))
+    }
+
+    fn reason_to_refuse(&self, offered: Offered) -> Option<Reason> {
+        match offered {
+            Offered::Taken => None,
+            Offered::Duplicate => {
+                (self.cluster.rules.acknowledge_duplicates()).then_some(Reason::Duplicate)
+            }
+            Offered::Denied => Some(Reason::Denied),
+            Offered::Rejected => Some(Reason::Rejected),
+            Offered::PassedOn(_) => Some(Reason::PassedOn),
+        }
     }
 
     /// Offers an item to its queues, and returns what each has done with it. `logged` is `None` if the item has no

@@ -45,7 +45,9 @@ impl Command {
                 Some(Change::Set(policy)) => vec![&policy.dead_letter_queue],
                 _ => Vec::new(),
             },
-            Command::StartMessageMoveTask { destination, .. } => destination.iter().collect(),
+            Command::StartMessageMoveTask { destination, .. } => {
+                Vec::from_iter(destination.as_deref())
+            }
             Command::Topic(command) => match &**command {
                 TopicCommand::Subscribe { queue, .. }
                 | TopicCommand::SetSubscription {

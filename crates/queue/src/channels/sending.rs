@@ -10,10 +10,10 @@ use zonemq_bug_injection::{Limit, limit};
 
 use super::Outgoing;
 use super::item::{Item, Kind, Transfer};
-use super::protocol::{Acknowledgement, Delivery, Refusal};
+use super::protocol::{Acknowledgement, Delivery, Reason, Refusal};
 use crate::collections::paged_map::PagedMap;
 use crate::command::Event;
-use crate::ids::{GroupId, QueueKey};
+use crate::ids::{GroupId, QueueKey, TopicKey};
 use crate::message::ContentLocation;
 use crate::state::{Context, State};
 use crate::topics::fan_out::FanOut;
@@ -80,6 +80,29 @@ impl State {
         missing.map(|queue| (queue, self.catalog.is_dead_letter_queue(queue)))
     }
 
+    /// The dead-letter queues of subscriptions that may get a published message when this acknowledgement is applied, each
+    /// with the topic.
+    pub(crate) fn dead_letter_queues_for<'s>(
+        &'s self,
+        answer: &'s Acknowledgement,
+    ) -> impl Iterator<Item = (&'s TopicKey, &'s QueueKey)> {
+        let channel = self.channels.outgoing.get(&answer.by);
+        answer.refused.iter().filter_map(move |refusal| {
+            let Kind::Published(published, recipients) = &channel?.items.get(&refusal.item)?.kind
+            else {
+                return None;
+            };
+            let (topic, to) = (
+                &*published.topic,
+                recipients.get(refusal.recipient as usize)?,
+            );
+            Some((
+                topic,
+                self.topics.dead_letter_queue(topic, to.subscription)?,
+            ))
+        })
+    }
+
     /// Removes the acknowledged items from their channel. A repeated acknowledgement finds none, and so has no effect.
     pub(super) fn acknowledge(&mut self, answer: &Acknowledgement, context: &mut Context<'_>) {
         let mut fan_out = FanOut::after(0);
@@ -106,7 +129,9 @@ impl State {
         let owner = |state: &State| state.directory().owner_of(item.group());
         match &item.kind {
             Kind::Copy(_) => {}
-            Kind::DeadLetter(_) | Kind::Moved(..) if refused.iter().any(|it| it.is_passed_on) => {
+            Kind::DeadLetter(_) | Kind::Moved(..)
+                if refused.iter().any(|it| it.reason == Reason::PassedOn) =>
+            {
                 self.send_item(owner(self), item.kind.clone(), context);
             }
             Kind::DeadLetter(transfer) => {
@@ -136,16 +161,20 @@ impl State {
                     let Some(to) = recipients.get(refusal.recipient as usize) else {
                         continue;
                     };
-                    if refusal.is_passed_on {
-                        fan_out.add_remote(owner(self), published, to.clone());
-                    } else if !self.redirect_copy(
-                        published,
-                        to,
-                        Rejection::Unknown,
-                        fan_out.next_ordinal(),
-                        fan_out,
-                        context,
-                    ) {
+                    let why = match refusal.reason {
+                        Reason::PassedOn => {
+                            fan_out.add_remote(owner(self), published, to.clone());
+                            continue;
+                        }
+                        Reason::Duplicate => {
+                            fan_out.note_duplicate(to);
+                            continue;
+                        }
+                        Reason::Denied => Rejection::Denied,
+                        Reason::Rejected => Rejection::Unknown,
+                    };
+                    let ordinal = fan_out.next_ordinal();
+                    if !self.redirect_copy(published, to, why, ordinal, fan_out, context) {
                         let queue = Arc::clone(&to.queue);
                         context.events.push(Event::Dropped {
                             queue,

@@ -179,6 +179,7 @@ mod tests {
             finished_below: 0,
             requester: None,
             max_bytes: None,
+            decisions: None,
             command,
         };
         let batch = Batch {

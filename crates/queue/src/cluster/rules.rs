@@ -23,7 +23,8 @@
 //! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones; a dead letter keeps the time of its move; a receive can have a limit in bytes. Rules 12 can be raised to these in one step | 0.4.0 |
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
 //! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | 0.5.0 |
-//! | 17, only in the simulator's build | message keys have gaps | |
+//! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; snapshots have parts for deleted queues and move tasks | 0.7.0 |
+//! | 18, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -35,7 +36,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules version of the released build.
-const RELEASED: u16 = 16;
+const RELEASED: u16 = 17;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -224,6 +225,22 @@ impl RulesVersion {
     /// Whether [e-mail addresses](crate::topics::endpoint::Endpoint::Email) can be subscribed.
     pub fn supports_email_subscriptions(self) -> bool {
         self.0 >= 16
+    }
+
+    /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Before, each node evaluates the
+    /// filter policies when it applies a publish, and the policy of a queue stops no topic.
+    pub fn log_decisions(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether the acknowledgement of a channel names the copies that FIFO queues have dropped as duplicates.
+    pub(crate) fn acknowledge_duplicates(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether each deleted queue, and the move tasks of each queue, are parts of their own in a snapshot.
+    pub(crate) fn split_snapshot_metadata(self) -> bool {
+        self.0 >= 17
     }
 
     /// Whether every node compresses waiting messages in memory. No command depends on this, only the estimate of memory.

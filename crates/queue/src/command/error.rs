@@ -161,6 +161,10 @@ pub enum CommandError {
          deleted (`zonemq status` names these queues)"
     )]
     MemoryFull,
+    /// Publish: the filter policies of the topic are not those that the leader has evaluated. The leader tries again, so
+    /// this reply is not kept for retries. Since rules 17.
+    #[error("the filter policies of the topic were changing")]
+    FiltersChanged,
 }
 
 impl CommandError {

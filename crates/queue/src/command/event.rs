@@ -23,7 +23,7 @@ pub enum Event {
         /// The time on the leader's clock, not the queue time (see [`crate::state::State::readiness`]).
         stamp: Millis,
     },
-    /// A message of a topic was delivered to the queue. A FIFO queue may have dropped it as a duplicate.
+    /// A message of a topic was added to the queue.
     Published {
         queue: Arc<QueueKey>,
         message: MessageId,
@@ -32,7 +32,7 @@ pub enum Event {
     },
     /// Reports which subscriptions have received a published message, and why the others have not.
     FannedOut(Box<DeliveryReport>),
-    /// A FIFO queue has acknowledged a duplicate in a send, and dropped it. Copies from topics are not reported here.
+    /// A FIFO queue has dropped a duplicate, which was sent to it or came from a topic.
     Deduplicated { queue: QueueKey },
     /// A message was moved to another queue.
     Moved(Moved),

@@ -141,6 +141,23 @@ pub(crate) fn without_statement(
     Ok(Some(policy.to_string()))
 }
 
+/// A policy with the `Allow` statements that `before` has and `after` lacks. `None` if there are none.
+pub(super) fn withdrawn(before: Option<&str>, after: Option<&str>) -> Option<String> {
+    let mut policy = parsed(before)?;
+    let kept = parsed(after).as_ref().map(statements).unwrap_or_default();
+    let mut removed = statements(&policy);
+    removed.retain(|it| it["Effect"] == "Allow" && !kept.contains(it));
+    if removed.is_empty() {
+        return None;
+    }
+    policy["Statement"] = Value::Array(removed);
+    Some(policy.to_string())
+}
+
+pub(super) fn has_deny(policy: Option<&str>) -> bool {
+    parsed(policy).is_some_and(|it| statements(&it).iter().any(|it| it["Effect"] == "Deny"))
+}
+
 /// Parses a policy. The crates `sqs` and `sns` have checked that it is a JSON object.
 fn parsed(policy: Option<&str>) -> Option<Value> {
     let policy: Value = serde_json::from_str(policy?).ok()?;

@@ -51,7 +51,34 @@ pub(crate) struct CatalogHead {
     deleted_by_age: BTreeSet<(Millis, QueueKey)>,
 }
 
+/// The deletion of a queue, in snapshots.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Deletion {
+    at: Millis,
+    queue: QueueKey,
+}
+
+impl Deletion {
+    /// An upper estimate of the encoded size.
+    pub(crate) fn size_bytes(&self) -> usize {
+        16 + self.queue.encoded_bytes()
+    }
+}
+
 impl Catalog {
+    /// Takes the recent deletions out of the catalog, oldest first, so that its head has a fixed size.
+    pub(crate) fn take_deletions(&mut self) -> impl Iterator<Item = Deletion> + Send + use<> {
+        self.deleted = PagedMap::default();
+        let by_age = std::mem::take(&mut self.deleted_by_age).into_iter();
+        by_age.map(|(at, queue)| Deletion { at, queue })
+    }
+
+    /// Records a deletion that is not older than any other.
+    pub(crate) fn note_deletion(&mut self, Deletion { at, queue }: Deletion) {
+        self.deleted.insert(queue.clone(), at);
+        self.deleted_by_age.insert((at, queue));
+    }
+
     /// The parts for a snapshot: the head, and the entries in the order of their keys.
     pub(crate) fn into_parts(
         self,
@@ -184,8 +211,10 @@ impl Catalog {
                 .remove(&(policy.dead_letter_queue, key.clone()));
         }
         self.forget_deleted(now);
-        self.deleted.insert(key.clone(), now);
-        self.deleted_by_age.insert((now, key.clone()));
+        self.note_deletion(Deletion {
+            at: now,
+            queue: key.clone(),
+        });
         Ok(())
     }
 

@@ -36,6 +36,7 @@ impl State {
             .create(now, key, attributes, tags, cooldown, &self.channels)?;
         self.channels.note_changes(attributes);
         if self.partitions.find(key).is_err() {
+            self.note_policy_change(key);
             let entry = self.catalog.find(key)?;
             let partition = Partition::new(key, entry.id, Arc::clone(&entry.attributes));
             self.partitions.insert(key.clone(), partition);
@@ -64,6 +65,9 @@ impl State {
         self.catalog
             .set_attributes(clock.now(), key, changes, &self.channels)?;
         self.channels.note_changes(changes);
+        if changes.policy.is_some() {
+            self.note_policy_change(key);
+        }
         self.update_partition_attributes(key)?;
         if rules.delay_waiting_messages() && changes.delay.is_some() {
             self.report_end_of_delay(key, context);
@@ -117,6 +121,7 @@ impl State {
         self.catalog.delete(self.clock.now(), key)?;
         self.partitions.remove(key, context.garbage);
         self.move_tasks.forget(key);
+        self.guarded_queues.remove(key);
         context
             .events
             .push(Event::QueueDeleted { queue: key.clone() });

@@ -147,6 +147,9 @@ impl State {
             spread.deduplicates_across_partitions = scope == Some(DeduplicationScope::Queue);
         }
         if let Some(settings) = self.settings_of(queue) {
+            if let Some(grants) = self.withdrawn_grants(queue).cloned() {
+                self.send_copy(queue, QueueCopy::WithdrawnGrants(grants), context);
+            }
             self.send_copy(queue, QueueCopy::Settings(settings), context);
         }
     }
@@ -185,6 +188,11 @@ impl State {
                 };
                 self.take_settings(queue, settings, first, context);
             }
+            QueueCopy::WithdrawnGrants(_) if self.channels.group() == GroupId::CLUSTER => {}
+            QueueCopy::WithdrawnGrants(grants) => {
+                self.guarded_queues
+                    .insert(queue.clone(), Arc::new(grants.clone()));
+            }
             QueueCopy::Deleted => {
                 self.spread.by_queue.remove(queue);
                 self.mark_legacy_policy(queue, [false; 2]);
@@ -211,6 +219,12 @@ impl State {
         context: &mut Context<'_>,
     ) {
         let (id, attributes) = (settings.entry.id, &settings.entry.attributes);
+        let changes_policy = self.queue_policy(queue) != Some(attributes.policy.as_deref());
+        self.catalog.put(queue, settings.entry.clone());
+        // A home that a recovery has set back learns of a change only from these settings.
+        if changes_policy && self.is_home_of(queue) {
+            self.note_policy_change(queue);
+        }
         if let Ok(partition) = self.maintained_partition(queue, context) {
             (partition.queue, partition.attributes) = (id, Arc::clone(attributes));
         } else {
@@ -221,7 +235,6 @@ impl State {
         if let Some(policy) = &attributes.redrive_policy {
             self.channels.note_found(&policy.dead_letter_queue);
         }
-        self.catalog.put(queue, settings.entry.clone());
         self.mark_legacy_policy(queue, settings.legacy_policy);
         self.report_end_of_delay(queue, context);
     }

@@ -29,7 +29,7 @@ impl QueueCopy {
     pub(crate) fn kind(&self) -> ChangeKind {
         match self {
             QueueCopy::Settings(it) if it.spread.is_first_copy() => ChangeKind::Spreading,
-            QueueCopy::Settings(_) => ChangeKind::Settings,
+            QueueCopy::Settings(_) | QueueCopy::WithdrawnGrants(_) => ChangeKind::Settings,
             QueueCopy::MoveTask(_) => ChangeKind::MoveTask,
             QueueCopy::Deleted => ChangeKind::Deletion,
         }

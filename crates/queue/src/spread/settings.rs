@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Spread;
 use crate::messages::redrive::move_task::MoveTask;
 use crate::queues::entry::CatalogEntry;
+use crate::queues::withdrawn_grants::WithdrawnGrants;
 
 /// The settings of a spread queue, from which a group creates or updates its partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -25,6 +26,8 @@ pub(crate) enum QueueCopy {
     Deleted,
     /// A move task has started. Each partition runs a part of it.
     MoveTask(MoveTask),
+    /// Precedes the settings of a guarded queue. Since rules 17.
+    WithdrawnGrants(WithdrawnGrants),
 }
 
 impl QueueCopy {
@@ -32,6 +35,7 @@ impl QueueCopy {
     pub(crate) fn encoded_bytes(&self) -> usize {
         match self {
             QueueCopy::Settings(settings) => 32 + settings.entry.size_bytes(),
+            QueueCopy::WithdrawnGrants(grants) => grants.size_bytes(),
             QueueCopy::Deleted | QueueCopy::MoveTask(_) => 512,
         }
     }

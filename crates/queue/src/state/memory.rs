@@ -19,7 +19,9 @@ impl State {
     /// messages. The estimate is then for such a node, so that none runs out of memory during an upgrade or a downgrade.
     pub fn memory_bytes(&self) -> u64 {
         let queues: usize = self.catalog.iter().map(|(_, it)| it.memory_bytes()).sum();
-        let others = self.topics.memory_bytes()
+        let grants = self.guarded_queues.iter().map(|(_, it)| it.size_bytes());
+        let others = grants.sum::<usize>()
+            + self.topics.memory_bytes()
             + self.channels.memory_bytes()
             + self.sessions.memory_bytes();
         let partitions = self.partitions.iter();

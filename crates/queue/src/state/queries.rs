@@ -10,6 +10,7 @@ use crate::ids::{AWS_PARTITION, MoveTaskId, QueueKey, RequestId, TopicKey, parti
 use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
+use crate::topics::Topic;
 use crate::topics::subscription::FilterScope;
 
 /// Whether a receive is worth proposing now, later, or not at all.
@@ -185,24 +186,25 @@ impl State {
     }
 
     /// The `KmsMasterKeyId` with which new messages of a queue are encrypted, or an empty string for the default key.
-    /// `None` if messages are not encrypted.
+    /// `None` if messages are not encrypted. A send to a queue that does not exist is logged too, so it gets the default key.
     pub fn master_key_of_queue(&self, queue: &QueueKey) -> Option<String> {
-        let attributes = &self.catalog.find(queue).ok()?.attributes;
-        self.master_key(attributes.encryption.master_key()?)
+        match self.catalog.find(queue) {
+            Ok(entry) => self.master_key(entry.attributes.encryption.master_key()?),
+            Err(_) => self.master_key(""),
+        }
     }
 
-    /// Like [`master_key_of_queue`](Self::master_key_of_queue), for a topic. If a subscription filters by message body,
-    /// messages are not encrypted, since filters must read them.
+    /// Like [`master_key_of_queue`](Self::master_key_of_queue), for a topic. Before rules 17, each node evaluates the
+    /// filter policies, so messages are not encrypted if one of these reads their bodies.
     pub fn master_key_of_topic(&self, topic: &TopicKey) -> Option<String> {
-        let master_key = self.topics.find(topic).ok()?.master_key();
+        let master_key = self.topics.get(topic).map_or("", Topic::master_key);
         let mut subscriptions = self.topics.subscriptions_to(topic);
-        let reads_bodies = subscriptions.any(|(_, it)| {
-            let filter = it.filter.as_ref();
-            filter.is_some_and(|filter| filter.scope() == FilterScope::MessageBody)
-        });
-        (!reads_bodies)
-            .then(|| self.master_key(master_key))
-            .flatten()
+        let nodes_read_bodies = !self.cluster.rules.log_decisions()
+            && subscriptions.any(|(_, it)| {
+                let filter = it.filter.as_ref();
+                filter.is_some_and(|filter| filter.scope() == FilterScope::MessageBody)
+            });
+        self.master_key(master_key).filter(|_| !nodes_read_bodies)
     }
 
     /// The access policy of a queue. The outer `None` means that the queue does not exist.

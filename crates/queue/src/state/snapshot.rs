@@ -3,6 +3,7 @@
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,14 +15,16 @@ use crate::cluster::legacy_policies::{LegacyPolicies, LegacyPoliciesPart};
 use crate::cluster::members::{Members, MembersPart};
 use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::collections::interner::Interner;
+use crate::collections::paged_map::PagedMap;
 use crate::ids::QueueKey;
 use crate::message::ContentLocation;
 use crate::messages::MessagesPart;
 use crate::messages::deduplication::Accepted;
 use crate::messages::partition::{Partition, Partitions};
-use crate::messages::redrive::move_task::MoveTasks;
-use crate::queues::catalog::{Catalog, CatalogHead};
+use crate::messages::redrive::move_task::{MoveTask, MoveTasks};
+use crate::queues::catalog::{Catalog, CatalogHead, Deletion};
 use crate::queues::entry::CatalogEntry;
+use crate::queues::withdrawn_grants::WithdrawnGrants;
 use crate::spread::{SpreadPart, SpreadQueues};
 use crate::state::State;
 use crate::state::clock::QueueClock;
@@ -73,6 +76,11 @@ enum Part {
     Spread(SpreadPart),
     /// The spans that the clock has skipped. Since rules 15.
     SkippedTime(SkippedTime),
+    /// A recently deleted queue. Since rules 17, like the later variants. Before, these are in the metadata.
+    Deletion(Deletion),
+    /// The move tasks of a queue, newest first.
+    MoveTasks(QueueKey, VecDeque<MoveTask>),
+    GuardedQueue(QueueKey, Arc<WithdrawnGrants>),
 }
 
 /// Small parts of the state that are stored together.
@@ -101,6 +109,9 @@ impl SnapshotChunk {
             | Part::PoliciesWithoutPartitions(_)
             | Part::Spread(_)
             | Part::SkippedTime(_)
+            | Part::Deletion(_)
+            | Part::MoveTasks(..)
+            | Part::GuardedQueue(..)
             | Part::Channels(_) => None,
         });
         let items = self.parts.iter().filter_map(|part| match part {
@@ -129,6 +140,9 @@ impl Part {
             Part::Channels(part) => part.size_bytes(),
             Part::Spread(part) => part.size_bytes(),
             Part::SkippedTime(_) => SkippedTime::MAX_BYTES,
+            Part::Deletion(deletion) => deletion.size_bytes(),
+            Part::MoveTasks(_, tasks) => 512 * (1 + tasks.len()),
+            Part::GuardedQueue(_, grants) => grants.size_bytes(),
         }
     }
 }
@@ -144,8 +158,8 @@ impl State {
         self.into_parts().map(StatePart)
     }
 
-    /// Splits the state into chunks of at most about 256 KiB when encoded. A single part is never split, so the chunk
-    /// with the move tasks and the recently deleted queues can be larger.
+    /// Splits the state into chunks of at most about 256 KiB when encoded. Before rules 17, the first chunk has all
+    /// move tasks and recently deleted queues, and can be larger.
     pub fn into_chunks(self) -> impl Iterator<Item = SnapshotChunk> + Send {
         let mut parts = self.into_parts().peekable();
         let mut number = 0;
@@ -175,9 +189,9 @@ impl State {
         let State {
             clock,
             skipped,
-            catalog,
+            mut catalog,
             partitions,
-            move_tasks,
+            mut move_tasks,
             sessions,
             cluster,
             topics,
@@ -187,7 +201,13 @@ impl State {
             policies_without_partitions,
             channels,
             spread,
+            guarded_queues,
         } = self;
+        let is_split = cluster.rules.split_snapshot_metadata();
+        let deletions = is_split.then(|| catalog.take_deletions());
+        let tasks = is_split.then(|| move_tasks.take_tasks());
+        let tasks = tasks.into_iter().flatten();
+        let guarded_queues = guarded_queues.into_iter();
         let (catalog, entries) = catalog.into_parts();
         let metadata = SnapshotMetadata {
             clock,
@@ -221,6 +241,9 @@ impl State {
             )
             .chain(spread.into_parts().map(Part::Spread))
             .chain((skipped != SkippedTime::default()).then_some(Part::SkippedTime(skipped)))
+            .chain(deletions.into_iter().flatten().map(Part::Deletion))
+            .chain(tasks.map(|(queue, tasks)| Part::MoveTasks(queue, tasks)))
+            .chain(guarded_queues.map(|(queue, grants)| Part::GuardedQueue(queue, grants)))
             .chain(queues)
     }
 }
@@ -242,6 +265,7 @@ pub struct SnapshotAssembly {
     channels: Channels,
     spread: SpreadQueues,
     skipped: SkippedTime,
+    guarded_queues: PagedMap<QueueKey, Arc<WithdrawnGrants>>,
     /// Lets the copies of a published message share their heading again, which a snapshot repeats for each copy.
     headings: Interner<Heading>,
     /// The queue whose messages are being restored.
@@ -323,6 +347,19 @@ impl SnapshotAssembly {
                 self.skipped = skipped;
                 Some(())
             }
+            Part::Deletion(deletion) => {
+                let (_, _, catalog) = self.metadata.as_mut()?;
+                catalog.note_deletion(deletion);
+                Some(())
+            }
+            Part::MoveTasks(queue, tasks) => {
+                let (_, move_tasks, _) = self.metadata.as_mut()?;
+                move_tasks.restore_tasks(queue, tasks)
+            }
+            Part::GuardedQueue(queue, grants) => {
+                let before = self.guarded_queues.insert(queue, grants);
+                before.is_none().then_some(())
+            }
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
                 let partition = Partition::new(&key, entry.id, Arc::clone(&entry.attributes));
@@ -376,6 +413,7 @@ impl SnapshotAssembly {
             policies_without_partitions: self.policies_without_partitions,
             channels: self.channels,
             spread: self.spread,
+            guarded_queues: self.guarded_queues,
         })
     }
 }

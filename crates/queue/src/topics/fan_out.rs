@@ -15,7 +15,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::channels::item::Kind;
 use crate::cluster::rules::RulesVersion;
 use crate::command::Event;
-use crate::ids::{GroupId, MessageId, SubscriptionId, TopicKey};
+use crate::ids::{GroupId, MessageId, QueueKey, SubscriptionId, TopicKey};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::deduplication::DeduplicationKey;
 use crate::messages::identity::Identity;
@@ -28,8 +28,12 @@ use crate::topics::report::{CopyResult, DeliveryReport, Publish, Rejection};
 /// How a queue has responded to a message that was offered to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offered {
-    /// The queue has added the message, or knows it as a duplicate.
+    /// The queue has added the message.
     Taken,
+    /// The FIFO queue has dropped the copy of a published message as a duplicate.
+    Duplicate,
+    /// The queue's access policy denies the topic of a published message.
+    Denied,
     /// The queue does not exist, or does not accept the message.
     Rejected,
     /// The message must go to the queue's partition in this other Raft group.
@@ -77,6 +81,12 @@ impl FanOut {
         } else if !by.queue.is_outbox() {
             self.note(by.subscription, CopyResult::Delivered);
         }
+    }
+
+    /// Notes that a FIFO queue has dropped its copy as a duplicate.
+    pub(crate) fn note_duplicate(&mut self, by: &Recipient) {
+        let result = CopyResult::Duplicate(Arc::clone(&by.queue));
+        self.note(by.subscription, result);
     }
 
     /// Reports the results of the current message.
@@ -132,9 +142,11 @@ impl State {
         };
         match offered {
             Offered::Taken => fan_out.note_taken(&to),
+            Offered::Duplicate => fan_out.note_duplicate(&to),
             Offered::PassedOn(group) => fan_out.add_remote(group, published, to),
-            Offered::Rejected => {
+            Offered::Rejected | Offered::Denied => {
                 let why = match self.partitions.find(&to.queue) {
+                    _ if offered == Offered::Denied => Rejection::Denied,
                     Ok(_) => Rejection::TooLarge,
                     Err(_) => Rejection::NoQueue,
                 };
@@ -182,7 +194,15 @@ impl State {
         ordinal: usize,
         context: &mut Context<'_>,
     ) -> Offered {
+        let decisions = context.decisions;
+        if decisions.is_some_and(|it| it.denies(&published.topic, &to.queue)) {
+            return Offered::Denied;
+        }
         let offered = self.try_copy(published, to, ordinal, context);
+        if offered == Some(Offered::Duplicate) {
+            let queue = QueueKey::clone(&to.queue);
+            context.events.push(Event::Deduplicated { queue });
+        }
         offered.unwrap_or(Offered::Rejected)
     }
 
@@ -204,7 +224,7 @@ impl State {
         if let Some(owner) = owner {
             let is_duplicate = partition.has_seen(published)?;
             return Some(if is_duplicate {
-                Offered::Taken
+                Offered::Duplicate
             } else {
                 Offered::PassedOn(owner)
             });
@@ -214,7 +234,9 @@ impl State {
             content: published.content,
         };
         let envelope_of = to.has_envelope.then_some(to.subscription);
-        partition.take_copy(now, published, copy, envelope_of, rules)?;
+        if !partition.take_copy(now, published, copy, envelope_of, rules)? {
+            return Some(Offered::Duplicate);
+        }
         let visible = partition.messages.take_became_receivable();
         context.report_published(&to.queue, copy.identity.id, published.id, visible);
         let delay = partition.attributes.delay;
@@ -234,7 +256,7 @@ impl Partition {
         Some(seen.find(published.at, &key).is_some() && !seen.is_used_again(published.at, &key))
     }
 
-    /// Adds the message, unless it is a duplicate in a FIFO queue. `None` if the queue rejects it.
+    /// Adds the message, or returns `false` if it is a duplicate in a FIFO queue. `None` if the queue rejects it.
     fn take_copy(
         &mut self,
         now: Millis,
@@ -242,7 +264,7 @@ impl Partition {
         copy: LoggedMessage,
         envelope_of: Option<SubscriptionId>,
         rules: RulesVersion,
-    ) -> Option<()> {
+    ) -> Option<bool> {
         let (group, delay) = (published.message_group.as_deref(), self.attributes.delay);
         let notification = envelope_of.map(|subscription| (published, subscription));
         let messages = &mut self.messages;
@@ -250,7 +272,7 @@ impl Partition {
             // Standard queues ignore the message groups of FIFO topics.
             let group = group.filter(|_| published.deduplication.is_none());
             messages.notify(now, delay, copy, group, notification, rules);
-            return Some(());
+            return Some(true);
         };
         let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
         // A copy from another group may have waited in its channel for any time.
@@ -265,7 +287,9 @@ impl Partition {
             let number = messages.notify(now, delay, copy, group, notification, rules);
             self.deduplication
                 .remember(at, key, copy.identity.id, number);
+        } else {
+            return Some(false);
         }
-        Some(())
+        Some(true)
     }
 }

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use zonemq_filter::{Message, Mismatch, WrongType};
+use zonemq_filter::{Mismatch, WrongType};
 
-use crate::topics::subscription::{Filter, FilterScope};
+use crate::topics::subscription::FilterScope;
 
 /// Why a subscription does not receive a message. It is displayed as a part of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,13 +22,6 @@ pub enum Omission {
 }
 
 impl Omission {
-    /// Why a filter rejects a message. `message` is `None` for a body that is not a JSON object.
-    pub(super) fn by(filter: &Filter, message: Option<&Message>) -> Omission {
-        message.map_or(Omission::NoJson, |it| {
-            Omission::Filtered(filter.scope(), filter.mismatches(it))
-        })
-    }
-
     /// Whether the message is rejected only for its form: its body is not JSON, or all failing keys have the wrong type.
     /// That suggests a mistake, while a message that also fails by a value is meant for other subscribers.
     pub fn is_of_form(&self) -> bool {

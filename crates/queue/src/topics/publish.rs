@@ -3,25 +3,24 @@
 //!
 //! The [glossary](crate#glossary) explains *channel*, *home* and *rules*.
 
-use std::cell::OnceCell;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_filter::{Message, of_attributes, of_body};
 
-use crate::cluster::rules::RulesVersion;
-use crate::command::{CommandError, Outcome, Reply};
+use crate::command::{CommandError, Decisions, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
-use crate::message::{AttributeContent, Content, ContentLocation, LoggedMessage, SentMessage};
+use crate::message::{Content, ContentLocation, LoggedMessage, SentMessage};
 use crate::messages::deduplication::{self, DeduplicationIds, DeduplicationKey};
 use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
 use crate::topics::command::{Part, Publication, TopicError};
 use crate::topics::fan_out::FanOut;
+use crate::topics::filters::{FilterResults, FilterView, Omissions};
 use crate::topics::omission::Omission;
 use crate::topics::published::{Published, Recipient};
-use crate::topics::report::{CopyResult, FilterInput, Publish, Rejection};
-use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Heading, Subscription};
+use crate::topics::report::{CopyResult, Publish, Rejection};
+use crate::topics::subscription::{DeliveryFormat, Heading, Subscription};
 use crate::topics::{Admission, Topic};
 
 /// The maximum number of attributes of a message in a queue. With raw delivery, messages with more are not delivered.
@@ -41,8 +40,9 @@ impl State {
         let fifo = key.is_fifo().then(|| topic.fifo());
         let ids = fifo.map(|fifo| deduplication_ids(fifo, publications));
         let ids = ids.transpose()?.unwrap_or_default();
-        let subscriptions = self.recipients(key);
-        self.check_channels(key, &subscriptions, publications)?;
+        let results = self.filter_results(key, publications, context.decisions)?;
+        let (subscriptions, results) = (self.recipients(key), results.as_deref());
+        self.check_channels(key, &subscriptions, publications, results)?;
         if key.is_fifo() {
             self.topics.order_of(key).advance(now, context.budget);
         }
@@ -91,9 +91,8 @@ impl State {
                 }
             });
             let versions: Vec<Published> = versions.collect();
-            let view = FilterView::of(&publication.message.content, self.cluster.rules);
             for (id, subscription) in &subscriptions {
-                if !view.is_wanted_by(subscription.filter.as_ref()) {
+                if !subscription.wants(*id, index, results) {
                     fan_out.note(*id, CopyResult::Filtered(Arc::clone(subscription)));
                     continue;
                 }
@@ -116,7 +115,8 @@ impl State {
             }
             let publish = Publish {
                 subscriptions: subscriptions.len(),
-                input: view.into_input(),
+                origin: (context.request, index),
+                omissions: Omissions::new(),
             };
             fan_out.report(&topic, accepted.id, Some(publish), context);
             self.send_copies(&mut fan_out, context);
@@ -125,12 +125,34 @@ impl State {
         Ok(Outcome::Sent(sent))
     }
 
+    /// The results of the topic's filter policies, or `None` if no policy applies to any message. Fails if the leader has
+    /// tried other policies than the topic has now.
+    fn filter_results<'d>(
+        &self,
+        topic: &TopicKey,
+        publications: &[Publication],
+        decisions: Option<&'d Decisions>,
+    ) -> Result<Option<Cow<'d, FilterResults>>, CommandError> {
+        let Some(filters) = self.filters_of(topic).filter(|_| !publications.is_empty()) else {
+            return Ok(None);
+        };
+        if !self.cluster.rules.log_decisions() {
+            let evaluated = filters.evaluate(publications, || false);
+            return Ok(evaluated.map(|(results, _)| Cow::Owned(results)));
+        }
+        match decisions.and_then(|it| it.filters.as_ref()) {
+            Some(results) if filters.were_tried_for(results) => Ok(Some(Cow::Borrowed(results))),
+            _ => Err(CommandError::FiltersChanged),
+        }
+    }
+
     /// Refuses the whole publish if a message may need a channel that is full.
     fn check_channels(
         &self,
         topic: &TopicKey,
         subscriptions: &[(SubscriptionId, Arc<Subscription>)],
         publications: &[Publication],
+        results: Option<&FilterResults>,
     ) -> Result<(), CommandError> {
         if !self.channels.is_any_full() {
             return Ok(());
@@ -140,16 +162,14 @@ impl State {
             (self.cluster.rules.deliver_to_owners() || !self.is_home_of(queue))
                 && self.needs_full_channel(queue, group)
         };
-        for publication in publications.iter().filter(|it| it.is_message()) {
-            let view = FilterView::of(&publication.message.content, self.cluster.rules);
+        let messages = publications.iter().filter(|it| it.is_message());
+        for (index, publication) in messages.enumerate() {
             let group = publication.message.message_group.as_deref();
             for (id, it) in subscriptions {
                 let mut queues = [&*it.queue]
                     .into_iter()
                     .chain(self.topics.dead_letter_queue(topic, *id));
-                if queues.any(|queue| is_full(queue, group))
-                    && view.is_wanted_by(it.filter.as_ref())
-                {
+                if queues.any(|queue| is_full(queue, group)) && it.wants(*id, index, results) {
                     return Err(CommandError::ChannelFull);
                 }
             }
@@ -180,29 +200,28 @@ impl State {
         self.topics.find(topic).ok()?;
         let view = FilterView::of(content, self.cluster.rules);
         let mut recipients = self.recipients(topic);
-        recipients.retain(|(_, it)| view.is_wanted_by(it.filter.as_ref()));
+        recipients.retain(|(_, it)| it.filter.iter().all(|it| view.omission_by(it).is_none()));
         Some(recipients.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// The subscribed queues among the candidates whose filters match any of these messages, each with the number of
-    /// matching messages. The iterator evaluates the filters and does not borrow the state, so applying entries need not
-    /// wait for that.
-    pub fn matching_queues<'p, F: Fn(&QueueKey) -> bool>(
-        &self,
-        topic: &TopicKey,
-        publications: &'p [Publication],
-        is_candidate: F,
-    ) -> impl Iterator<Item = (Arc<QueueKey>, usize)> + use<'p, F> {
-        let all = self.topics.subscriptions_to(topic).map(|(_, it)| it);
-        let candidates: Vec<_> = all.filter(|it| is_candidate(&it.queue)).cloned().collect();
-        let messages = publications.iter().filter(|it| it.is_message());
-        let views = messages.map(|it| FilterView::of(&it.message.content, self.cluster.rules));
-        let views: Vec<FilterView<'p>> = views.collect();
-        candidates.into_iter().filter_map(move |it| {
-            let filter = it.filter.as_ref();
-            let count = views.iter().filter(|it| it.is_wanted_by(filter)).count();
-            (count > 0).then(|| (Arc::clone(&it.queue), count))
-        })
+    /// The subscribed queues that get any of these messages by the leader's decisions, each with the number of its
+    /// messages.
+    pub fn matching_queues<'s>(
+        &'s self,
+        topic: &'s TopicKey,
+        publications: &[Publication],
+        decisions: Option<&'s Decisions>,
+    ) -> impl Iterator<Item = (&'s Arc<QueueKey>, usize)> + use<'s> {
+        let messages = publications.iter().filter(|it| it.is_message()).count();
+        let results = decisions.and_then(|it| it.filters.as_ref());
+        let all = self.topics.subscriptions_to(topic);
+        all.filter(move |(_, it)| !decisions.is_some_and(|by| by.denies(topic, &it.queue)))
+            .filter_map(move |(id, it)| {
+                let count = (0..messages)
+                    .filter(|at| it.wants(id, *at, results))
+                    .count();
+                (count > 0).then_some((&it.queue, count))
+            })
     }
 
     /// The subscriptions of a topic that would not be offered a message, each with the reason. Whether their queues exist
@@ -225,12 +244,8 @@ impl State {
                     Omission::NotConfirmed
                 });
             }
-            if let Some(filter) = it
-                .filter
-                .as_ref()
-                .filter(|filter| !view.is_wanted_by(Some(filter)))
-            {
-                return Some(Omission::by(filter, view.message(filter.scope())));
+            if let Some(why) = it.filter.as_ref().and_then(|it| view.omission_by(it)) {
+                return Some(why);
             }
             let is_raw = it.form == DeliveryFormat::Raw && !it.queue.is_outbox();
             (is_raw && content.attributes.len() > MAX_ATTRIBUTES)
@@ -281,58 +296,4 @@ fn deduplication_ids(
     let ids = contents.map(|content| deduplication::id_of(fifo, content));
     ids.collect::<Option<_>>()
         .ok_or(TopicError::DeduplicationIdMissing)
-}
-
-/// A message as seen by filter policies. It is parsed at most once, and only if there is a filter.
-struct FilterView<'m> {
-    content: &'m Content,
-    rules: RulesVersion,
-    attributes: OnceCell<Message>,
-    body: OnceCell<Option<Message>>,
-}
-
-impl FilterView<'_> {
-    fn of(content: &Content, rules: RulesVersion) -> FilterView<'_> {
-        FilterView {
-            content,
-            rules,
-            attributes: OnceCell::new(),
-            body: OnceCell::new(),
-        }
-    }
-
-    fn into_input(self) -> FilterInput {
-        FilterInput {
-            attributes: self.attributes.into_inner(),
-            body: self.body.into_inner().flatten(),
-        }
-    }
-
-    fn is_wanted_by(&self, filter: Option<&Filter>) -> bool {
-        filter.is_none_or(|filter| {
-            self.message(filter.scope())
-                .is_some_and(|message| filter.matches(message, self.rules))
-        })
-    }
-
-    /// The part of the message that a filter with this scope reads. `None` for a body that is not a JSON object.
-    fn message(&self, scope: FilterScope) -> Option<&Message> {
-        match scope {
-            FilterScope::MessageAttributes => {
-                let attributes = self.content.attributes.iter().map(|(name, attribute)| {
-                    let text = match &attribute.value {
-                        AttributeContent::Text(text) => text.as_str(),
-                        // Filters ignore binary attributes.
-                        AttributeContent::Binary(_) => "",
-                    };
-                    (name.as_str(), attribute.data_type.as_str(), text)
-                });
-                Some(self.attributes.get_or_init(|| of_attributes(attributes)))
-            }
-            FilterScope::MessageBody => {
-                let text = || std::str::from_utf8(&self.content.body).ok();
-                self.body.get_or_init(|| of_body(text()?)).as_ref()
-            }
-        }
-    }
 }

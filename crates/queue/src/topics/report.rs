@@ -6,11 +6,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use zonemq_filter::Message;
-
-use super::omission::Omission;
-use super::subscription::{Filter, FilterScope, Subscription};
-use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
+use super::filters::Omissions;
+use super::subscription::Subscription;
+use crate::ids::{MessageId, QueueKey, RequestId, SubscriptionId, TopicKey};
 
 /// The results of one published message. The topic's Raft group makes a report at the publish, and another one each time
 /// a different group acknowledges its copies of the message.
@@ -32,8 +30,11 @@ pub struct DeliveryReport {
 pub struct Publish {
     /// The number of confirmed subscriptions of the topic.
     pub subscriptions: usize,
-    /// The parts of the message that the subscriptions' filters have read.
-    pub input: FilterInput,
+    /// The request that has published the message, and the position of the message in it.
+    pub origin: (RequestId, usize),
+    /// Why filter policies have rejected the message. The log does not say, so this is empty until the leader adds what it
+    /// has found out for [`origin`](Self::origin).
+    pub omissions: Omissions,
 }
 
 /// The result for one subscription's copy of a message.
@@ -43,6 +44,8 @@ pub enum CopyResult {
     Delivered,
     /// The filter policy does not match. This is the subscription as it was at the publish.
     Filtered(Arc<Subscription>),
+    /// This FIFO queue has dropped the copy as a duplicate.
+    Duplicate(Arc<QueueKey>),
     /// The subscribed queue has not taken the copy. `DeadLettered` or `Dropped` follows.
     Rejected(Arc<QueueKey>, Rejection),
     /// The dead-letter queue of the subscription has taken the copy.
@@ -60,6 +63,8 @@ pub enum Rejection {
     TooLarge,
     /// With raw delivery, the message has more attributes than a queue accepts.
     TooManyAttributes,
+    /// The queue's access policy denies the topic, or no longer allows it.
+    Denied,
     /// The queue is in another group, which does not say why.
     Unknown,
 }
@@ -70,26 +75,8 @@ impl fmt::Display for Rejection {
             Rejection::NoQueue => "does not exist",
             Rejection::TooLarge => "has too small a MaximumMessageSize",
             Rejection::TooManyAttributes => "takes at most 10 attributes with raw delivery",
+            Rejection::Denied => "has a policy that does not allow this topic to send",
             Rejection::Unknown => "does not exist, or has too small a MaximumMessageSize",
         })
-    }
-}
-
-/// The parts of a message that filters have read. They are kept so that the reason for a rejection can be computed later,
-/// and only if it is needed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FilterInput {
-    pub(super) attributes: Option<Message>,
-    pub(super) body: Option<Message>,
-}
-
-impl FilterInput {
-    /// Why this filter has rejected the message.
-    pub fn omission_by(&self, filter: &Filter) -> Omission {
-        let message = match filter.scope() {
-            FilterScope::MessageAttributes => &self.attributes,
-            FilterScope::MessageBody => &self.body,
-        };
-        Omission::by(filter, message.as_ref())
     }
 }

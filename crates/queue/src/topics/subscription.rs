@@ -12,6 +12,7 @@ use zonemq_filter::{FilterPolicy, Message, Mismatch, PolicyError, Scope};
 use crate::cluster::rules::RulesVersion;
 use crate::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 use crate::message::SequenceNumber;
+use crate::messages::encrypted_body::sha256;
 use crate::time::Millis;
 
 /// A subscription of a queue to a topic.
@@ -95,6 +96,8 @@ pub struct Filter {
     text: Arc<str>,
     scope: FilterScope,
     policy: FilterPolicy,
+    /// The SHA-256 of `text`, which each publish needs.
+    digest: [u8; 32],
 }
 
 /// The encoding of a [`Filter`], which is parsed again when it is read.
@@ -142,6 +145,7 @@ impl Filter {
             text: text.into(),
             scope,
             policy: FilterPolicy::parse(text, scope.into())?,
+            digest: sha256(text.as_bytes()),
         })
     }
 
@@ -160,6 +164,14 @@ impl Filter {
     /// can parse.
     pub fn is_extended(&self) -> bool {
         self.policy.is_extended()
+    }
+
+    pub(super) fn digest(&self) -> &[u8] {
+        &self.digest
+    }
+
+    pub(super) fn comparisons(&self) -> usize {
+        self.policy.comparisons()
     }
 
     pub(crate) fn mismatches(&self, message: &Message) -> Vec<Mismatch> {

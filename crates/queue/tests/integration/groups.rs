@@ -73,10 +73,12 @@ impl Groups {
         (sequence, finished_below): (u64, u64),
         command: Command,
     ) -> (Reply, Vec<Event>) {
+        let mut request = testing::request(1, sequence, finished_below, command);
+        self.by_number[&group].evaluate_filters(&mut request);
         let batch = Batch {
             stamp,
             nonce: u128::from(sequence),
-            requests: vec![testing::request(1, sequence, finished_below, command)],
+            requests: vec![request],
         };
         let (mut replies, events) = self.by_number.get_mut(&group).unwrap().apply(&batch);
         (replies.pop().expect("one request, one reply"), events)

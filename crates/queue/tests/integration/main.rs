@@ -3,9 +3,9 @@
 mod channels;
 mod encrypted_bodies;
 mod fifo_queues;
+mod filter_results;
 mod group_bootstrap;
 mod groups;
-mod matching_queues;
 mod pending_changes;
 mod receive_size;
 mod script_arguments;
@@ -13,4 +13,5 @@ mod script_events;
 mod scripts;
 mod standard_model;
 mod standard_queues;
+mod withdrawn_grants;
 mod work_budget;

@@ -25,6 +25,7 @@ pub(crate) fn print_event(event: &Event) -> String {
 fn print_report(report: &DeliveryReport) -> String {
     let results = report.results.iter().map(|(_, result)| match result {
         CopyResult::Rejected(queue, why) => format!("{} {why}", queue.name),
+        CopyResult::Duplicate(_) => "Duplicate".to_owned(),
         CopyResult::Filtered(_) => "Filtered".to_owned(),
         other => format!("{other:?}"),
     });

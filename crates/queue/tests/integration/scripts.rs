@@ -276,12 +276,12 @@ impl Script {
             "tags" => Command::ListQueueTags { queue },
             "sources" => Command::ListDeadLetterSourceQueues {
                 queue,
-                after: text(step, "after").map(|name| queue_key(&name)),
+                after: text(step, "after").map(|name| queue_key(&name).into()),
                 limit: u16::try_from(number(step, "limit").unwrap_or(1000)).expect("a u16"),
             },
             "start-move" => Command::StartMessageMoveTask {
                 source: queue,
-                destination: text(step, "to").map(|name| queue_key(&name)),
+                destination: text(step, "to").map(|name| queue_key(&name).into()),
                 max_per_second: number(step, "rate").map(|rate| u16::try_from(rate).expect("u16")),
             },
             "moves" => Command::ListMessageMoveTasks {

@@ -131,7 +131,7 @@ fn move_tasks_skip_expired_messages() {
     fixture.send(vec![message("fresh")]);
     let task = fixture.logged.execute(Command::StartMessageMoveTask {
         source: queue_key("letters"),
-        destination: Some(queue_key("elsewhere")),
+        destination: Some(queue_key("elsewhere").into()),
         max_per_second: None,
     });
     let Ok(Outcome::MoveTaskStarted(task)) = task else {

@@ -61,6 +61,7 @@ pub(crate) fn batch() -> Batch {
             finished_below: 2,
             requester: None,
             max_bytes: None,
+            decisions: None,
             command: Command::SendMessages {
                 queue: QueueKey {
                     account: "0".to_owned(),

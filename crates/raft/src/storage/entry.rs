@@ -19,7 +19,7 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 use zonemq_queue::channels::Delivery;
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::command::{Batch, Command, Request};
+use zonemq_queue::command::{Batch, Command, Decisions, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, TopicKey};
 use zonemq_queue::message::{
     Content, ContentLocation, LoggedMessage, MessageAttributes, NewMessage,
@@ -56,6 +56,8 @@ pub(crate) enum EntryError {
     Decode(#[from] DecodeError),
     #[error("the entry ends early")]
     Short,
+    #[error("a request has two sets of decisions")]
+    DecidedTwice,
     /// A checksum does not match.
     #[error("the content of a message is damaged")]
     Checksum,
@@ -139,6 +141,8 @@ enum CommandHead {
     Deliver(Box<Delivery<(Identity, MessageHead)>>),
     /// A receive with its limit in bytes. Since rules 14.
     Limited(u32, Command),
+    /// Another variant, with the leader's decisions about its published messages. Since rules 17.
+    Decided(Box<Decisions>, Box<CommandHead>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -172,10 +176,8 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
         message_group: message.message_group,
         content_bytes: put_content(&message.content, &mut payload),
     };
-    let requests = batch.requests.into_iter().map(|request| RequestHead {
-        id: request.id,
-        finished_below: request.finished_below,
-        command: match request.command {
+    let requests = batch.requests.into_iter().map(|request| {
+        let command = match request.command {
             Command::SendMessages { queue, messages } => CommandHead::SendMessages {
                 queue,
                 messages: messages
@@ -215,7 +217,15 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                 (None, Some(by)) => CommandHead::OtherFor(by, other),
                 (None, None) => CommandHead::Other(other),
             },
-        },
+        };
+        RequestHead {
+            id: request.id,
+            finished_below: request.finished_below,
+            command: match request.decisions {
+                Some(decisions) => CommandHead::Decided(decisions, Box::new(command)),
+                None => command,
+            },
+        }
     });
     let head = codec::encode(&BatchHead {
         stamp: batch.stamp,
@@ -328,7 +338,12 @@ pub(crate) fn decode_batch(
     let mut requests = Vec::with_capacity(head.requests.len());
     for (ordinal, request) in head.requests.into_iter().enumerate() {
         let (mut requester, mut max_bytes) = (None, None);
-        let command = match request.command {
+        let (decisions, command) = match request.command {
+            CommandHead::Decided(decisions, command) => (Some(decisions), *command),
+            command => (None, command),
+        };
+        let command = match command {
+            CommandHead::Decided(..) => return Err(EntryError::DecidedTwice),
             CommandHead::SendMessages { queue, messages } => {
                 let messages = read_all(messages.into_iter(), &mut read)?;
                 Command::SendMessages { queue, messages }
@@ -371,6 +386,7 @@ pub(crate) fn decode_batch(
             finished_below: request.finished_below,
             requester,
             max_bytes,
+            decisions,
             command,
         });
     }

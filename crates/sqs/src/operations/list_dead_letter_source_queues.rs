@@ -50,7 +50,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     Ok(Plan {
         command: Some(Command::ListDeadLetterSourceQueues {
             queue,
-            after: page.after,
+            after: page.after.map(Box::new),
             limit: page.limit,
         }),
         completion: super::Completion::ListDeadLetterSourceQueues(completion),

@@ -50,7 +50,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     Ok(Plan {
         command: Some(Command::StartMessageMoveTask {
             source: source.clone(),
-            destination,
+            destination: destination.map(Box::new),
             max_per_second,
         }),
         completion: Completion::StartMessageMoveTask(source),

@@ -6,13 +6,14 @@ use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Cooldown};
-use zonemq_queue::ids::MoveTaskId;
+use zonemq_queue::ids::{MoveTaskId, TopicKey};
 use zonemq_queue::queues::attributes::{AttributeChanges, Change};
 use zonemq_queue::testing::{self, create_queue_with};
 use zonemq_queue::topics::command::TopicCommand;
 
 use super::*;
 
+mod deliveries;
 mod every_operation;
 mod examples;
 mod partitions;
@@ -420,7 +421,7 @@ fn move_task_requires_permission_to_send_to_the_destination() {
         authorizer.check(&state, &by(OWNER, user()), &start, Millis(1))
     };
     assert_eq!(may(None), Ok(()));
-    let refused = may(Some(queue())).expect_err("it sends").to_string();
+    let refused = may(Some(queue().into())).expect_err("it sends").to_string();
     assert!(refused.contains("sqs:sendmessage"), "{refused}");
 }
 

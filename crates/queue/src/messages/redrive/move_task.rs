@@ -70,6 +70,24 @@ pub(crate) struct MoveTasks {
 }
 
 impl MoveTasks {
+    /// Takes the tasks of each queue out, for a snapshot, so that the rest has a fixed size.
+    pub(crate) fn take_tasks(&mut self) -> BTreeMap<QueueKey, VecDeque<MoveTask>> {
+        self.running.clear();
+        std::mem::take(&mut self.by_source)
+    }
+
+    /// Restores the tasks of a queue. `None` if it has some already.
+    pub(crate) fn restore_tasks(
+        &mut self,
+        source: QueueKey,
+        tasks: VecDeque<MoveTask>,
+    ) -> Option<()> {
+        if tasks.front().is_some_and(MoveTask::is_running) {
+            self.running.insert(source.clone());
+        }
+        self.by_source.insert(source, tasks).is_none().then_some(())
+    }
+
     pub(crate) fn running(&self) -> impl Iterator<Item = (&QueueKey, MoveTaskId)> {
         self.running
             .iter()

@@ -6,6 +6,7 @@ use crate::cluster::members::{Member, MemberCommand, NodeAddresses, NodeRole};
 use crate::command::{Batch, Command};
 use crate::ids::TopicKey;
 use crate::message::{Content, ContentLocation, NewMessage};
+use crate::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use crate::testing::{self, queue_key};
 use crate::time::{Millis, Seconds};
 
@@ -275,4 +276,32 @@ fn the_snapshot_format_of_legacy_policies_is_stable() {
         let without_partitions = encode(&Part::PoliciesWithoutPartitions(part));
         assert_eq!(without_partitions, [b"\x0b", &bytes[1..]].concat());
     }
+}
+
+#[test]
+fn deleted_queues_and_move_tasks_are_split_into_chunks_of_the_usual_size() {
+    let mut logged = testing::LoggedState::new(RulesVersion::NEWEST);
+    let mut execute = |command| assert!(logged.execute(command).is_ok());
+    for number in 0..3_000 {
+        let [source, dead] = ["s", "d"].map(|it| queue_key(&format!("{it}{number:079}")));
+        execute(testing::create_queue(dead.clone()));
+        let changes = AttributeChanges {
+            redrive_policy: Some(Change::Set(RedrivePolicy {
+                dead_letter_queue: dead.clone(),
+                max_receive_count: 1,
+            })),
+            ..AttributeChanges::default()
+        };
+        execute(testing::create_queue_with(source.clone(), changes));
+        execute(Command::StartMessageMoveTask {
+            source: dead,
+            destination: None,
+            max_per_second: None,
+        });
+        execute(Command::DeleteQueue { queue: source });
+    }
+    let chunks = logged.state.clone().into_chunks();
+    let largest = chunks.map(|it| encode(&it).len()).max();
+    assert!(largest <= Some(256 << 10), "{largest:?}");
+    logged.restore_from_snapshot();
 }

@@ -166,7 +166,9 @@ fn wire_format_of_commands_entries_and_snapshots_is_stable() {
     samples.add::<Command>("command");
     samples.add::<CommandError>("error");
     samples.add::<Reply>("reply");
-    samples.add_value("refusal", &Refusal::from((1, (1 << 32) + 2)));
+    for reason in 1..=3 {
+        samples.add_value("refusal", &Refusal::from((1, (reason << 32) + 2)));
+    }
     samples.section("log entries");
     samples.add::<BatchHead>("head");
     samples.section("snapshots");

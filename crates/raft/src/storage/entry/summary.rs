@@ -174,7 +174,12 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     for (request, listed) in head.requests.iter().enumerate() {
         let left = MAX_LISTED_IDS - ids.len();
         let mut by: Option<&Requester> = None;
-        let (name, queue, messages) = match &listed.command {
+        let command = match &listed.command {
+            CommandHead::Decided(_, command) => command,
+            command => command,
+        };
+        let (name, queue, messages) = match command {
+            CommandHead::Decided(..) => return Err(EntryError::DecidedTwice),
             CommandHead::SendMessages { queue, messages } => {
                 let identities = messages.iter().map(|(identity, _)| identity.id);
                 ids.extend(identities.take(left));
@@ -195,14 +200,14 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
                 ("Publish", None, messages.len())
             }
             CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
-            CommandHead::Other(command)
-            | CommandHead::OtherFor(_, command)
-            | CommandHead::Limited(_, command) => {
-                if let CommandHead::OtherFor(requester, _) = &listed.command {
+            CommandHead::Other(other)
+            | CommandHead::OtherFor(_, other)
+            | CommandHead::Limited(_, other) => {
+                if let CommandHead::OtherFor(requester, _) = command {
                     by = Some(requester);
                 }
-                let queue = command.queue().map(|queue| &queue.name);
-                (command.name(), queue, command.messages())
+                let queue = other.queue().map(|queue| &queue.name);
+                (other.name(), queue, other.messages())
             }
         };
         let messages = messages as u64;
@@ -268,6 +273,7 @@ mod tests {
                 finished_below: 0,
                 requester: None,
                 max_bytes: None,
+                decisions: None,
                 command,
             }
         });
@@ -369,6 +375,7 @@ mod tests {
                 finished_below: 0,
                 requester: Some(Box::new(requester)),
                 max_bytes: None,
+                decisions: None,
                 command: Command::DeleteQueue { queue: queue() },
             }],
         };

@@ -1,0 +1,101 @@
+//! The leader's part of a publish: it checks the contract, decides who gets the messages, and proposes them encrypted.
+//!
+//! The state machine cannot read an encrypted body, and evaluates no access policy. So it obeys the leader's
+//! [`Decisions`](zonemq_queue::command::Decisions), which are logged with the request.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use zonemq_queue::command::{Command, CommandError, Outcome, Reply, Request};
+use zonemq_queue::state::State;
+use zonemq_queue::topics::command::TopicError;
+use zonemq_raft::ProposeError;
+
+use super::service::LeaderService;
+
+/// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
+/// They will be slow too, and the publish could time out although it is stored.
+const SLOW_PUBLISH: Duration = Duration::from_secs(3);
+/// How often a publish is tried again if filter policies have changed under it. Further changes wait from the first retry
+/// on, so only those that were already on their way can outdate it again.
+const MAX_RETRIES: usize = 4;
+
+impl LeaderService {
+    /// Executes a publish.
+    pub(super) async fn publish(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
+        if self.refuses_sends() {
+            return Ok(Err(CommandError::StorageFull));
+        }
+        // The contract, the policies and the key of the topic must be the current ones.
+        self.ensure_current().await?;
+        if let Some(why) = self.breach_of_contract(&request.command).await {
+            return Ok(Err(TopicError::ContractIsBroken { why }.into()));
+        }
+        let began = Instant::now();
+        let mut reply = self.try_publish(request.clone()).await?;
+        let mut changes_held = None;
+        for _ in 0..MAX_RETRIES {
+            if !matches!(reply, Err(CommandError::FiltersChanged)) {
+                break;
+            } else if changes_held.is_none() {
+                changes_held = Some(self.filters.hold_changes().await);
+            }
+            reply = self.try_publish(request.clone()).await?;
+        }
+        drop(changes_held);
+        Ok(match reply {
+            Ok(Outcome::Sending(sending)) if began.elapsed() > SLOW_PUBLISH => Ok(sending.outcome),
+            reply => self.after_arrival(reply).await,
+        })
+    }
+
+    /// Why the contract of its topic refuses a publish. The state machine does not check contracts, since another release
+    /// may interpret a schema differently.
+    async fn breach_of_contract(&self, command: &Command) -> Option<String> {
+        let Command::Publish { topic, messages } = command else {
+            return None;
+        };
+        let contract = |state: &State| Some(state.topics().get(topic)?.contract()?.to_owned());
+        let contract = self.group.read(contract)?;
+        self.contracts.check(topic, contract, messages).await
+    }
+
+    /// Proposes a publish with the results of the filter policies that its topic has now.
+    async fn try_publish(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
+        if let Command::Publish { topic, messages } = &request.command
+            && let Some(filters) = self.group.read(|state| state.filters_of(topic))
+        {
+            let results = self.filters.evaluate(request.id, filters, messages).await;
+            let results = results.ok_or(ProposeError::NotLeader { leader: None })?;
+            request.decisions.get_or_insert_default().filters = Some(results);
+        }
+        self.add_denials(&mut request).await?;
+        if let Some(refusal) = self.refusal_for_memory(&request).await? {
+            return Ok(Err(refusal));
+        }
+        self.propose_encrypted(request).await
+    }
+
+    /// Adds to a request which queues deny the published messages that it may offer them. A request that begins after a
+    /// change of a policy has returned sees that change, so the state machine need not check these decisions.
+    pub(super) async fn add_denials(&self, request: &mut Request) -> Result<(), ProposeError> {
+        let cluster = self.cluster_group.as_ref().unwrap_or(&self.group);
+        self.ensure_current().await?;
+        if !cluster.read(|state| self.authentication.requires_signatures(state)) {
+            return Ok(());
+        }
+        let now = self.group.time().now();
+        self.group.read(|state| {
+            for (topic, queue) in state.guarded_deliveries(&request.command) {
+                if self.authorizer.denies_delivery(state, topic, queue, now) {
+                    let denied = &mut request.decisions.get_or_insert_default().denied;
+                    denied
+                        .entry(topic.clone())
+                        .or_default()
+                        .insert(queue.clone());
+                }
+            }
+        });
+        Ok(())
+    }
+}

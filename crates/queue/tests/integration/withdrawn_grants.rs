@@ -1,0 +1,81 @@
+//! Which changes of a policy make a queue guarded, and what it keeps of them.
+
+use serde_json::{Value, json};
+use zonemq_queue::cluster::rules::RulesVersion;
+use zonemq_queue::command::Command;
+use zonemq_queue::queues::attributes::{AttributeChanges, Change};
+use zonemq_queue::testing::{LoggedState, create_queue, queue_key};
+
+fn with_queue(rules: RulesVersion) -> LoggedState {
+    let mut logged = LoggedState::new(rules);
+    logged.execute(create_queue(queue_key("q"))).unwrap();
+    logged
+}
+
+/// Sets a policy with these statements, each with its effect and its `Sid`.
+fn set(logged: &mut LoggedState, statements: &[(&str, &str)]) {
+    let statements = statements.iter();
+    let statements = statements.map(|(effect, sid)| json!({"Effect": effect, "Sid": sid}));
+    let policy = json!({"Statement": statements.collect::<Vec<_>>()});
+    let changes = Box::new(AttributeChanges {
+        policy: Some(Change::Set(policy.to_string())),
+        ..AttributeChanges::default()
+    });
+    let queue = queue_key("q");
+    logged
+        .execute(Command::SetQueueAttributes { queue, changes })
+        .unwrap();
+}
+
+/// The `Sid` of each withdrawn statement. `None` if the queue is not guarded.
+fn withdrawn(logged: &LoggedState) -> Option<String> {
+    let policies = &logged.state.withdrawn_grants(&queue_key("q"))?.policies;
+    let policies = policies.iter().map(|it| serde_json::from_str(it).unwrap());
+    let statements = policies.flat_map(|it: Value| it["Statement"].as_array().unwrap().clone());
+    let sids = statements.map(|it| it["Sid"].as_str().unwrap().to_owned());
+    Some(sids.collect())
+}
+
+#[test]
+fn withdrawn_statements_outlast_later_changes_and_snapshots_but_not_their_queue() {
+    let mut logged = with_queue(RulesVersion::NEWEST);
+    set(&mut logged, &[("Allow", "a")]);
+    set(&mut logged, &[("Allow", "a"), ("Allow", "b")]);
+    assert_eq!(withdrawn(&logged), None);
+    set(&mut logged, &[("Allow", "b"), ("Deny", "c")]);
+    set(&mut logged, &[("Allow", "b")]);
+    assert_eq!(withdrawn(&logged).as_deref(), Some("a"));
+    let (queue, label) = (queue_key("q"), "b".to_owned());
+    logged
+        .execute(Command::RemovePermission { queue, label })
+        .unwrap();
+    logged.restore_from_snapshot();
+    assert_eq!(withdrawn(&logged).as_deref(), Some("ab"));
+    let queue = queue_key("q");
+    logged.execute(Command::DeleteQueue { queue }).unwrap();
+    assert_eq!(withdrawn(&logged), None);
+}
+
+#[test]
+fn upgrade_alone_guards_no_queue() {
+    let mut logged = with_queue(RulesVersion(16));
+    set(&mut logged, &[("Allow", "a")]);
+    set(&mut logged, &[("Deny", "b")]);
+    let to = RulesVersion(17);
+    logged.execute(Command::RaiseRules { to }).unwrap();
+    assert_eq!(withdrawn(&logged), None);
+    set(&mut logged, &[("Deny", "b")]);
+    assert_eq!(withdrawn(&logged).as_deref(), Some(""));
+}
+
+#[test]
+fn oldest_withdrawals_are_forgotten_and_the_queue_says_so() {
+    let mut logged = with_queue(RulesVersion::NEWEST);
+    for number in 0..100 {
+        set(&mut logged, &[("Allow", &format!("{number:01000}"))]);
+    }
+    let grants = logged.state.withdrawn_grants(&queue_key("q")).unwrap();
+    assert!(grants.is_incomplete);
+    assert!((20..32).contains(&grants.policies.len()));
+    assert!(withdrawn(&logged).unwrap().ends_with("098"));
+}
