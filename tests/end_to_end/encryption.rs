@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use aws_sdk_sqs::types::{MessageSystemAttributeName, QueueAttributeName};
+use serde_json::json;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies, system};
 use zonemq_tests::raw_http::Api;
@@ -47,8 +48,17 @@ async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &Test
 
     let actual = queue.attribute(QueueAttributeName::SqsManagedSseEnabled);
     assert_eq!(actual.await, "true");
+    let missing =
+        json!({"QueueUrl": format!("{}x", queue.url), "MessageBody": "marked-of-no-queue"});
+    assert_eq!(topics.call("SendMessage", &missing).await.status, 400);
     cluster.kill_and_restart_all().await;
-    let encrypted = ["of-a-queue", "of-a-key", "once", "of-a-topic"];
+    let encrypted = [
+        "of-a-queue",
+        "of-a-key",
+        "once",
+        "of-a-topic",
+        "of-no-queue",
+    ];
     for text in encrypted.map(|text| format!("marked-{text}")) {
         assert_eq!(files_with(&text, &cluster.data()), 0, "{text}");
     }

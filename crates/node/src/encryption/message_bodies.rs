@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use zonemq_keys::MasterKey;
 use zonemq_queue::cluster::rules::{Cluster, RulesVersion};
 use zonemq_queue::command::{Command, MasterKeyError, Outcome, Reply};
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::Content;
 use zonemq_queue::messages::encrypted_body::EncryptedBody;
 use zonemq_queue::state::State;
@@ -54,6 +55,15 @@ impl Encryption {
         self.mode == BodyEncryption::On
             && rules.deduplicate_by_body()
             && self.keyring.can_create_key()
+    }
+
+    /// Whether a send would be stored in clear, or its queue is unknown, although encryption is on. The reason may be that
+    /// this replica has not applied its whole log yet.
+    pub(crate) fn may_lack_key_of(&self, queue: &QueueKey, group: &Group) -> bool {
+        let has_key = |state: &State| {
+            state.queue_policy(queue).is_some() && state.master_key_of_queue(queue).is_some()
+        };
+        self.mode == BodyEncryption::On && (self.keyring.bodies().is_none() || !group.read(has_key))
     }
 
     /// Encrypts the bodies in a command, as configured for its queue or topic. Leaves them in clear if encryption is off on

@@ -364,7 +364,10 @@ impl LeaderService {
             Command::SendMessages { .. } | Command::Deliver(_) if self.refuses_sends() => {
                 Ok(LeaderReply::Done(Err(CommandError::StorageFull)))
             }
-            Command::SendMessages { .. } => {
+            Command::SendMessages { queue, .. } => {
+                if self.encryption.may_lack_key_of(queue, &self.group) {
+                    Box::pin(self.ensure_current()).await?;
+                }
                 self.propose_encrypted(request).await.map(LeaderReply::Done)
             }
             // Boxed, so that the future of a send is smaller than that of a receive.
