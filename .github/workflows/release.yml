@@ -104,7 +104,6 @@ jobs:
       contents: write
     steps:
       - uses: actions/checkout@v7
-        with: { fetch-depth: 0 }
       - uses: actions/download-artifact@v8
         with: { path: packages }
       - name: No two files have the same name
@@ -114,11 +113,8 @@ jobs:
             echo "::error::Several machines have uploaded $twice"
             exit 1
           fi
-      - name: List the changes since the last release
-        run: |
-          last="$(git describe --tags --match 'v*' --abbrev=0 HEAD^ 2>/dev/null || true)"
-          # GitHub accepts notes of up to 125,000 characters.
-          git log --no-merges --max-count=1000 --format='- %s' "${last:+$last..}HEAD" >notes.md
+      - name: Take the notes from the first section of the changelog
+        run: awk '/^## / { sections++; next } sections == 1' CHANGELOG.md >notes.md
       - if: github.event_name == 'push'
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file notes.md packages/*/*
         env: { GH_TOKEN: "${{ github.token }}", GH_REPO: "${{ github.repository }}" }

@@ -194,7 +194,7 @@ def test_an_existing_statefulset_accepts_the_manifest_and_keeps_its_pods(namespa
 
 def test_server_side_apply_accepts_the_manifest_after_the_patch_of_the_manual(namespace):
     namespace.start(earlier_manifest(), "--server-side", not_ready=["zonemq-1"])
-    namespace.kubectl(*printed("patch", "upgrade-early-releases.md"))
+    namespace.kubectl(*printed("patch", "../CHANGELOG.md"))
     for _ in range(2):
         namespace.apply(MANIFEST, "--server-side")
     namespace.wait_for_controller()
