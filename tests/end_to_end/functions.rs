@@ -265,26 +265,26 @@ async fn batch_whose_function_has_gone_waits_for_it_without_another_receive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn empty_response_is_a_failure_only_from_sam_and_after_a_result() {
-    for (error, is_sam) in [("PathNotFoundLocally", true), ("NotFound", false)] {
+async fn empty_response_of_sam_is_a_failure_unless_the_function_returns_nothing() {
+    for (error, options, is_kept) in [
+        ("PathNotFoundLocally", "orders", true),
+        ("PathNotFoundLocally", "orders --returns-nothing", false),
+        ("NotFound", "orders", false),
+    ] {
         let (cluster, orders, _) = with_one_receive().await;
         let port = Port::new();
         let mut function = port.serve_as_werkzeug(error);
         let url = format!("{}2015-03-31/functions/Charge/invocations", port.url);
-        let mut trigger = Trigger::start(&cluster, &url, "orders").await;
-        for response in ["", "null", ""] {
-            until_counts(&orders, Counts::NONE).await;
-            orders.send("shoes").await;
-            function.next().await.respond(response);
-        }
-        if is_sam {
-            trigger.says("--warm-containers").await;
-            trigger.says("the call has probably timed out").await;
+        let mut trigger = Trigger::start(&cluster, &url, options).await;
+        orders.send("shoes").await;
+        function.next().await.respond("");
+        if is_kept {
+            trigger.says("add --returns-nothing").await;
         }
         trigger.interrupt();
         trigger.says("stopping after the open calls").await;
         assert!(trigger.child.wait().await.expect("it ends").success());
-        assert_eq!(orders.counts().await == Counts::NONE, !is_sam);
+        assert_eq!(orders.counts().await != Counts::NONE, is_kept, "{options}");
     }
 }
 

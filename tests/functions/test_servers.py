@@ -33,16 +33,9 @@ def test_serverless_offline_reports_a_thrown_string(machine):
     assert "no card" in zonemq.failure_of("raise a string")
 
 
-def test_timeout_in_the_first_call_to_sam_gets_a_warning(machine):
-    zonemq = machine.zonemq(machine.sam())
-    assert zonemq.failure_of("slow") is None
-    assert "may have timed out" in zonemq.until(lambda: zonemq.line_with("--warm-containers"))
-
-
-@pytest.mark.parametrize(("server", "first"), [("warm_sam", "slow"), ("sam", "raise")])
-def test_timeout_before_any_success_is_a_failure_where_sam_shows_it(machine, server, first):
+@pytest.mark.parametrize("server", ["sam", "warm_sam"])
+def test_timeout_in_the_first_call_to_sam_is_a_failure(machine, server):
     zonemq = machine.zonemq(getattr(machine, server)())
-    assert zonemq.failure_of(first)
     assert "timed out" in zonemq.failure_of("slow")
 
 

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::{self, Record};
-use crate::function::{CallError, Called, Function};
+use crate::function::{CallError, Function};
 use crate::mapping::{Mapping, Source};
 use crate::notice::Notice;
 use crate::queue::{Description, Queue, RETRY_PAUSE, SqsError};
@@ -23,8 +23,6 @@ const HOLD: Duration = Duration::from_mins(1);
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
 /// A batch that waits longer for its turn is held.
 const HOLD_AFTER: Duration = Duration::from_millis(100);
-/// No function has a shorter timeout.
-const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a trigger has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,7 +53,6 @@ pub(crate) struct Delivery {
     /// Its sender sets it to true, or is dropped.
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) has_warned: AtomicBool,
-    pub(crate) has_warned_of_timeout: AtomicBool,
     /// Whether messages have failed in the last call.
     pub(crate) is_failing: AtomicBool,
     /// Since when nothing can be delivered, and whether that has been reported.
@@ -72,19 +69,13 @@ impl Delivery {
             if records.is_empty() {
                 break;
             }
-            let (count, began) = (event::fitting(&records), Instant::now());
+            let count = event::fitting(&records);
             let outcome = match self
                 .function
                 .call(event::event(&records[..count]), limit, turn)
                 .await
             {
-                Ok(Called {
-                    response,
-                    may_be_timeout,
-                }) => {
-                    if may_be_timeout {
-                        self.warn_of_timeout(began.elapsed()).await;
-                    }
+                Ok(response) => {
                     let ids: BTreeSet<&str> =
                         records[..count].iter().map(|it| it.id.as_str()).collect();
                     response.outcome(&ids, self.mapping.batching().partial_failures)
@@ -135,13 +126,6 @@ impl Delivery {
             if let Ok(turn) = turn {
                 return turn;
             }
-        }
-    }
-
-    /// Reports the first empty response of SAM, and later ones unless they came too soon for a timeout.
-    async fn warn_of_timeout(&self, took: Duration) {
-        if !self.has_warned_of_timeout.swap(true, Ordering::Relaxed) || took >= SHORTEST_TIMEOUT {
-            self.tell(Notice::PossibleTimeout).await;
         }
     }
 

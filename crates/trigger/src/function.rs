@@ -5,7 +5,6 @@ use std::fmt;
 use std::pin::pin;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::header::{CONNECTION, CONTENT_TYPE, SERVER};
@@ -16,7 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::event::MAX_PAYLOAD_BYTES;
-use crate::response::{EMPTY_FROM_SAM, Response};
+use crate::response::Response;
 use crate::server::{Server, Turn};
 
 /// A server that has answered within this time is not probed.
@@ -29,6 +28,8 @@ const EMULATOR_PATH: &str = "/functions/function/invocations";
 /// The longest wait for the emulator after a timeout. By default, it ends a call after 300 seconds.
 const EMULATOR_ENDS_CALL_IN: Duration = Duration::from_secs(310);
 const RECOGNITION_TIMEOUT: Duration = Duration::from_secs(10);
+const EMPTY_FROM_SAM: &str = "the call has timed out, because SAM's response is empty. If the handler has no result, as in \
+                              .NET, add --returns-nothing, or returns_nothing = true in a queue file";
 
 /// An `http` or `https` URL. It is shown without its password.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,14 +92,6 @@ pub(crate) enum CallError {
     Failed(String),
 }
 
-/// The response to a call.
-#[derive(Debug)]
-pub(crate) struct Called {
-    pub(crate) response: Response,
-    /// Whether it is an empty response of SAM, and nothing shows whether that is a success or a timeout.
-    pub(crate) may_be_timeout: bool,
-}
-
 /// The server of a function.
 #[derive(Clone, Debug)]
 pub(crate) struct Function {
@@ -109,14 +102,21 @@ pub(crate) struct Function {
     server: Arc<Server>,
     /// Whether calls must never overlap. A higher concurrency shows that the server is not the emulator.
     takes_turns: bool,
+    returns_nothing: bool,
 }
 
 impl Function {
-    pub(crate) fn new(url: FunctionUrl, concurrency: usize, http: reqwest::Client) -> Function {
+    pub(crate) fn new(
+        url: FunctionUrl,
+        concurrency: usize,
+        returns_nothing: bool,
+        http: reqwest::Client,
+    ) -> Function {
         Function {
             server: Server::at(url.normalized()),
             takes_turns: concurrency == 1 && url.0.path().ends_with(EMULATOR_PATH),
             answered: watch::Sender::new(None),
+            returns_nothing,
             url,
             http,
         }
@@ -136,7 +136,7 @@ impl Function {
         event: String,
         limit: Duration,
         turn: Option<Turn>,
-    ) -> Result<Called, CallError> {
+    ) -> Result<Response, CallError> {
         let posted = match turn {
             Some(turn) => self.post_in_turn(event, limit, turn).await,
             None => timeout(limit, self.post(event)).await.ok(),
@@ -150,18 +150,11 @@ impl Function {
         self.answered
             .send_replace(posted.is_ok().then(Instant::now));
         let (response, is_from_werkzeug) = posted?;
-        let returns_results = &self.server.returns_results;
-        if is_from_werkzeug && response.shows_results() {
-            returns_results.store(true, Ordering::Relaxed);
-        }
-        let may_be_timeout = is_from_werkzeug && response.is_empty_success() && self.is_sam().await;
-        if may_be_timeout && returns_results.load(Ordering::Relaxed) {
+        let is_unexpectedly_empty = response.is_empty_success() && !self.returns_nothing;
+        if is_unexpectedly_empty && is_from_werkzeug && self.is_sam().await {
             return Err(CallError::Failed(EMPTY_FROM_SAM.to_owned()));
         }
-        Ok(Called {
-            response,
-            may_be_timeout,
-        })
+        Ok(response)
     }
 
     /// Returns `None` after the `limit`. The call then stays open in a task of its own, which keeps the turn.

@@ -31,6 +31,8 @@ pub struct Mapping {
     pub concurrency: usize,
     /// How long a call may take. By default, the visibility timeout of the queue.
     pub timeout: Option<Duration>,
+    /// Whether a success of the function has an empty body. Otherwise, that is how SAM reports a timeout.
+    pub returns_nothing: bool,
 }
 
 /// The service whose event a function gets.
@@ -161,6 +163,7 @@ mod tests {
             }),
             concurrency: 1,
             timeout: timeout.map(Duration::from_secs),
+            returns_nothing: false,
         }
     }
 

@@ -33,8 +33,6 @@ pub enum Notice {
     },
     /// A response has listed failures, which were deleted. Only the first time is reported.
     IgnoredFailures,
-    /// SAM has answered with an empty body, which may be a success or a timeout. The messages were deleted.
-    PossibleTimeout,
     /// Messages were handled, but are still in the queue.
     NotDeleted { count: usize, reason: String },
     /// Messages can return to the queue while their batch still waits for others.
@@ -53,6 +51,14 @@ impl Notice {
     /// Whether a person wants a line for it. The others only complete the state of the function.
     pub fn is_news(&self) -> bool {
         !matches!(self, Notice::Recovered | Notice::StoppedInPause(_))
+    }
+
+    /// Whether it is about the settings of the function, and so holds for every run.
+    pub fn is_warning(&self) -> bool {
+        matches!(
+            self,
+            Notice::IgnoredFailures | Notice::WindowAboveVisibility
+        )
     }
 }
 
@@ -74,10 +80,6 @@ impl fmt::Display for Notice {
             Notice::IgnoredFailures => f.write_str(
                 "warning: the response has batchItemFailures, but partial failures are off, so these messages are \
                  deleted, as on AWS: add --partial-failures, or partial_failures = true in a queue file",
-            ),
-            Notice::PossibleTimeout => f.write_str(
-                "warning: the response is empty, so the batch is deleted, but the call may have timed out: start sam \
-                 local start-lambda with --warm-containers EAGER, which reports timeouts",
             ),
             Notice::NotDeleted { count, reason } => {
                 write!(f, "{count} of the handled messages could not be deleted, and will return: {}", one_line(reason))

@@ -47,7 +47,12 @@ impl Trigger {
         let description = queue.describe().await?;
         mapping.check_visibility(description.visibility_timeout)?;
         Ok(Trigger {
-            function: Function::new(mapping.url.clone(), mapping.concurrency, http),
+            function: Function::new(
+                mapping.url.clone(),
+                mapping.concurrency,
+                mapping.returns_nothing,
+                http,
+            ),
             mapping,
             queue,
             description,
@@ -70,7 +75,6 @@ impl Trigger {
             notices,
             stop,
             has_warned: AtomicBool::new(false),
-            has_warned_of_timeout: AtomicBool::new(false),
             is_failing: AtomicBool::new(false),
             pause: watch::Sender::new(None),
         });

@@ -19,9 +19,6 @@ pub(crate) struct Response {
     pub(crate) body: String,
 }
 
-/// The reason for a failure that SAM shows only by an empty body.
-pub(crate) const EMPTY_FROM_SAM: &str = "the call has probably timed out: SAM's response is empty, although this function returns results";
-
 /// What a call has done with its batch.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -64,19 +61,6 @@ impl Response {
     /// Whether this looks like the success of a handler without a result.
     pub(crate) fn is_empty_success(&self) -> bool {
         self.body.trim().is_empty() && self.error(None).is_none()
-    }
-
-    /// Whether this shows that a success of the function has a body. Most errors do not, because a .NET handler without a result
-    /// has them too. A stack trace of Python or Node.js does: these runtimes answer at least `null`.
-    pub(crate) fn shows_results(&self) -> bool {
-        let json: Option<Value> = serde_json::from_str(&self.body).ok();
-        if self.error(json.as_ref()).is_none() {
-            return !self.body.trim().is_empty();
-        }
-        json.is_some_and(|error| {
-            let frame = error["stackTrace"][0].as_str().unwrap_or_default();
-            frame.starts_with("  File \"") || error["trace"].is_array()
-        })
     }
 
     /// The error of the function. Each local server reports it in another way, and AWS only by the header.
@@ -168,32 +152,6 @@ mod tests {
                 let failed = Outcome::Failed(reason.to_owned());
                 assert_eq!(outcome(status, has_header, body, partial), failed);
             }
-        }
-    }
-
-    #[test]
-    fn only_a_result_or_an_error_of_python_or_node_shows_that_successes_have_a_body() {
-        let error = |more: &str| format!(r#"{{"errorType": "E", "errorMessage": "m"{more}}}"#);
-        for (status, body, shows) in [
-            (200, "null".to_owned(), true),
-            (
-                200,
-                error(r#", "stackTrace": ["  File \"a.py\", line 1"]"#),
-                true,
-            ),
-            (200, error(r#", "trace": ["Error: m"]"#), true),
-            (200, error(r#", "stackTrace": ["at Shop.Handle()"]"#), false),
-            (200, error(""), false),
-            (200, "Task timed out after 3.00 seconds".to_owned(), false),
-            (200, "\n".to_owned(), false),
-            (404, "[]".to_owned(), false),
-        ] {
-            let response = Response {
-                status,
-                has_error_header: false,
-                body,
-            };
-            assert_eq!(response.shows_results(), shows, "{response:?}");
         }
     }
 

@@ -5,7 +5,7 @@
 //! - The runtime interface emulator exits when it gets a call while another one is open, even if the first caller has
 //!   disconnected. So a call needs the server's turn, and keeps it until the emulator has responded.
 //! - `sam local start-lambda` answers a timeout with status 200 and an empty body, exactly like the success of a .NET handler
-//!   without a result. Only earlier responses of the function tell the two apart.
+//!   without a result. Only a setting of the function tells the two apart.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,8 +24,6 @@ pub(crate) struct Server {
     is_overdue: AtomicBool,
     /// Unset until the server has been asked.
     pub(crate) is_sam: OnceLock<bool>,
-    /// Whether a response has shown that a success of this function has a body.
-    pub(crate) returns_results: AtomicBool,
 }
 
 /// The right to call a server that takes one call at a time.

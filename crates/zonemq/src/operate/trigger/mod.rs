@@ -55,6 +55,9 @@ pub(crate) struct TriggerArgs {
     /// Seconds after which a call has failed [default: the queue's visibility timeout, and at least 3]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     timeout: Option<u32>,
+    /// The handler has no result, as in .NET, so an empty response of SAM is a success instead of a timeout
+    #[arg(long)]
+    returns_nothing: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -100,6 +103,7 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
         }),
         concurrency: args.concurrency,
         timeout: args.timeout.map(|it| Duration::from_secs(it.into())),
+        returns_nothing: args.returns_nothing,
     };
     mapping.check().map_err(Failure::usage)?;
     let mut connection = connection_of(&args.cluster).await?;

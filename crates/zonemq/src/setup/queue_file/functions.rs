@@ -37,6 +37,7 @@ struct Function {
     partial_failures: Option<bool>,
     concurrency: Option<usize>,
     timeout: Option<u64>,
+    returns_nothing: Option<bool>,
 }
 
 impl Functions {
@@ -102,6 +103,7 @@ impl Function {
             source,
             concurrency: self.concurrency.unwrap_or(1),
             timeout: self.timeout.map(Duration::from_secs),
+            returns_nothing: self.returns_nothing.unwrap_or(false),
         };
         mapping.check().map_err(|why| why.to_string())?;
         Ok(mapping)
