@@ -36,7 +36,7 @@ use crate::storage::entry;
 use crate::timing::{QUORUM_LEASE, millis};
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
-use crate::types::{NodeId, Payload};
+use crate::types::NodeId;
 
 /// How long to wait for a peer's time. Later answers are ignored.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -177,10 +177,9 @@ impl ClockSync {
             return Some(lagging);
         }
         let skipped = by_walls.millis_since(lagging);
-        self.raft
-            .client_write(correction(by_walls, skipped))
-            .await
-            .ok()?;
+        let batch = correction(by_walls, skipped);
+        let entry = entry::encode_batch(batch, || unreachable!("it has no messages"));
+        self.raft.client_write(entry).await.ok()?;
         tracing::warn!(
             "the queue time was {} s behind the wall clocks, and is corrected: delays and visibility timeouts end early, \
              but no message expires by that",
@@ -248,8 +247,8 @@ impl ClockSync {
     }
 }
 
-/// The entry that sets the queue time to `stamp`, and tells the state machine that `millis` milliseconds were skipped.
-fn correction(stamp: Millis, millis: u64) -> Payload {
+/// The batch that sets the queue time to `stamp`, and tells the state machine that `millis` milliseconds were skipped.
+pub(crate) fn correction(stamp: Millis, millis: u64) -> Batch {
     let request = Request {
         // No two corrections have the same stamp.
         id: RequestId {
@@ -262,12 +261,11 @@ fn correction(stamp: Millis, millis: u64) -> Payload {
         decisions: None,
         command: Command::SkipTime { millis },
     };
-    let batch = Batch {
+    Batch {
         stamp,
         nonce: 0,
         requests: vec![request],
-    };
-    entry::encode_batch(batch, || unreachable!("it has no messages"))
+    }
 }
 
 /// Asks for the queue time. Older releases send an empty request.

@@ -203,6 +203,7 @@ impl Group {
             compactor: store.compactor.clone(),
             repair: repair.clone(),
             pace: background.first_copy_pace.clone(),
+            time: store.time.clone(),
         };
         host.schedule(Scheduled::new(
             config.group,

@@ -8,16 +8,20 @@ use std::path::Path;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
+use zonemq_queue::time::Millis;
 use zonemq_wal::{GroupId, Options, Progress, Record, Wal};
-use zonemq_world::{Disk, DiskFile, OpenMode, Random, World};
+use zonemq_world::{Clock, Disk, DiskFile, OpenMode, Random, World};
 
 use super::file::{BackupError, BackupReader, BackupSummary};
 use crate::applied::AppliedState;
+use crate::clock::wall_clock::MAX_CLOCK_OFFSET;
+use crate::clock_sync::correction;
 use crate::codec;
 use crate::snapshots::file::{self, Assembly};
 use crate::snapshots::parts::{EntryContents, SnapshotMessage, retained};
 use crate::snapshots::store::path_of;
 use crate::storage::location_list::LocationList;
+use crate::timing::millis;
 use crate::transport::cluster_id;
 use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 
@@ -152,7 +156,11 @@ impl<F: DiskFile> CheckedBackup<F> {
         let written = async {
             self.copy_bodies(&wal, &progress).await?;
             world.disk().create_dir_all(snapshots).await?;
+            // The queue time never goes back, so a wall clock that was ahead must not move it into the future.
+            let created_at = self.summary.header.created_at_millis;
+            let created_at = Millis(created_at.min(world.clock().now_millis()));
             for (group, mut applied) in (0..).map(GroupId).zip(self.groups) {
+                skip_lag(&mut applied.state, created_at);
                 applied.state.forget_nodes();
                 applied.state.skip_sequence_numbers();
                 if group == GroupId::CLUSTER {
@@ -191,6 +199,15 @@ impl<F: DiskFile> CheckedBackup<F> {
             }
         }
         Ok(())
+    }
+}
+
+/// Skips the span by which the queue time was behind the wall clock when the backup was made, as a restart of all nodes
+/// does. The new cluster takes its time from the wall clocks, and would count that span as the age of its messages.
+fn skip_lag(state: &mut State, created_at: Millis) {
+    let lag = created_at.millis_since(state.latest_stamp());
+    if lag > millis(MAX_CLOCK_OFFSET) && state.cluster().rules.supports_skipped_time() {
+        state.apply(&correction(created_at, lag), &[]);
     }
 }
 

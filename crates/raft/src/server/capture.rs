@@ -10,9 +10,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use zonemq_queue::command::Batch;
 
 use crate::applied;
 use crate::background::Pace;
+use crate::clock::queue_time::QueueTime;
 use crate::codec;
 use crate::elections::heartbeat_replies::confirm_leadership;
 use crate::raft::Raft;
@@ -57,6 +59,7 @@ pub(crate) struct BackupSupport {
     pub(crate) compactor: Compactor,
     pub(crate) repair: ContentRepair,
     pub(crate) pace: Pace,
+    pub(crate) time: QueueTime,
 }
 
 /// One backup of a group.
@@ -102,7 +105,17 @@ impl Capture {
         if !confirm_leadership(&support.raft, ttl, within).await {
             return Err("it does not lead the group with a majority".to_owned());
         }
-        let applied = applied::cloned(&support.repair.applied);
+        let mut applied = applied::cloned(&support.repair.applied);
+        if support.time.is_known() {
+            // A restore takes the distance between the latest stamp and the wall clock for a lag of the queue time. An
+            // idle group has an old stamp without any lag.
+            let tick = Batch {
+                stamp: support.time.now(),
+                nonce: 0,
+                requests: Vec::new(),
+            };
+            applied.state.apply(&tick, &[]);
+        }
         let state = &applied.state;
         let captured = Captured {
             exchanges: state.hash_of_exchanges(),

@@ -14,7 +14,7 @@ use zonemq_node::{BACKUP_PATH, BackupReader, BackupSummary, Progress};
 use zonemq_world::World;
 use zonemq_world::real::{RealWorld, or_fsync};
 
-use crate::client::status::{ask_all, best_node};
+use crate::client::status::best_node;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 use crate::http::{cause, forbidden, no_response};
@@ -77,12 +77,6 @@ pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failur
     print_line!("{shown}: {}", describe(&summary));
     for sentence in advice(&summary, cluster)? {
         print_line!("{}", for_terminal(&sentence));
-    }
-    if let Some(lag) = ask_all(&view).await.ok().and_then(|it| it.clock_advice()) {
-        print_error!(
-            "warning: a restore counts a lag of the queue time as the age of the messages, so they may expire at once. {lag} \
-             Then make another backup."
-        );
     }
     Ok(())
 }
