@@ -3,8 +3,9 @@
 //! serving.
 //!
 //! At fixed indexes of the log, each replica hashes a clone of its state in the background, and asks the others for
-//! their hashes. Of three replicas, one that differs from the two others stops. If only two have answered and they
-//! differ, both ask again, up to 60 times.
+//! their hashes. Of three replicas, one that differs from the two others stops. Silence is no agreement: a leader
+//! usually has its hash before the followers have applied the entry. So a replica asks again until a majority agrees on
+//! one hash, or until the next comparison takes over.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,9 +28,9 @@ use crate::transport::peers::Peers;
 
 /// How long to wait for a peer's hash. Later answers are ignored.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
-/// The pause before all peers are asked again, while it is not clear which replica is wrong.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_RETRIES: usize = 60;
+/// The pauses before all peers are asked again. Each is twice as long as the one before.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// The number of recent hashes that are kept. A replica that is further behind finds none to compare with.
 const MAX_HASHES: usize = 256;
 /// For each of this many messages, the interval between comparisons grows by its base length. Hashing them takes about
@@ -82,7 +83,7 @@ impl Hashes {
 /// The result of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// No replica that has answered differs. That includes the case that none has answered.
+    /// The majority agrees with this replica, and none that has answered differs.
     Agreed,
     /// Another replica differs, and the majority agrees with this one.
     OthersDiffer,
@@ -90,19 +91,65 @@ enum Verdict {
     OddOneOut,
     /// Some replica differs, and there are not enough answers for a majority.
     Open,
+    /// No replica differs, and there are not enough answers for a majority.
+    Unanswered,
 }
 
 fn judge(mine: u64, others: &[u64], replicas: usize) -> Verdict {
     let count = |hash: u64| others.iter().filter(|other| **other == hash).count();
     let is_majority = |voices: usize| voices * 2 > replicas;
-    if others.iter().all(|other| *other == mine) {
-        Verdict::Agreed
-    } else if is_majority(1 + count(mine)) {
-        Verdict::OthersDiffer
-    } else if others.iter().any(|other| is_majority(count(*other))) {
-        Verdict::OddOneOut
-    } else {
-        Verdict::Open
+    if others
+        .iter()
+        .any(|it| *it != mine && is_majority(count(*it)))
+    {
+        return Verdict::OddOneOut;
+    }
+    match (is_majority(1 + count(mine)), count(mine) == others.len()) {
+        (true, true) => Verdict::Agreed,
+        (true, false) => Verdict::OthersDiffer,
+        (false, true) => Verdict::Unanswered,
+        (false, false) => Verdict::Open,
+    }
+}
+
+/// Hashes each state that arrives, and has it judged by `compare`, which gets the index and the hash. Returns the index
+/// after which this replica differs from the majority, or `None` when no more states come.
+async fn find_own_difference<F: Future<Output = Verdict>>(
+    mut states: mpsc::Receiver<(u64, Box<State>)>,
+    hashes: &Hashes,
+    compare: impl Fn(u64, u64) -> F,
+) -> Option<u64> {
+    let (mut undecided, mut pause, mut reported) = (None, FIRST_PAUSE, None);
+    loop {
+        let newer = tokio::select! {
+            biased;
+            state = states.recv() => Some(state?),
+            () = sleep(pause), if undecided.is_some() => None,
+        };
+        let newer = newer.map(|(index, state)| (index, hash(*state)));
+        pause = (2 * pause).min(LONGEST_PAUSE);
+        if let Some((index, mine)) = newer {
+            hashes.insert(index, mine);
+            pause = FIRST_PAUSE;
+        }
+        // An undecided state gets a last round, or states that follow each other quickly would never be decided.
+        for (index, mine) in [undecided, newer].into_iter().flatten() {
+            let verdict = compare(index, mine).await;
+            let is_open = matches!(verdict, Verdict::Open | Verdict::Unanswered);
+            undecided = is_open.then_some((index, mine));
+            match verdict {
+                Verdict::OddOneOut => return Some(index),
+                Verdict::OthersDiffer => tracing::error!(
+                    index,
+                    "the state of another node differs from that of the majority"
+                ),
+                Verdict::Open if reported.replace(index) != Some(index) => tracing::error!(
+                    index,
+                    "the states of two nodes differ: the others are asked which one is right"
+                ),
+                Verdict::Agreed | Verdict::Open | Verdict::Unanswered => {}
+            }
+        }
     }
 }
 
@@ -180,37 +227,16 @@ struct ComparisonTask {
 }
 
 impl ComparisonTask {
-    async fn run(self, mut waiting: mpsc::Receiver<(u64, Box<State>)>) {
-        while let Some((index, state)) = waiting.recv().await {
-            let hash = hash(*state);
-            self.hashes.insert(index, hash);
-            self.compare(index, hash).await;
+    async fn run(self, waiting: mpsc::Receiver<(u64, Box<State>)>) {
+        let compare = |index, mine| self.compare(index, mine);
+        if let Some(index) = find_own_difference(waiting, &self.hashes, compare).await {
+            self.give_up(index).await;
         }
     }
 
-    async fn compare(&self, index: u64, mine: u64) {
-        for _ in 0..MAX_RETRIES {
-            let replicas = self.membership.now().all().len();
-            let others = self.ask(index).await;
-            match judge(mine, &others, replicas) {
-                Verdict::Agreed => return,
-                Verdict::OthersDiffer => {
-                    tracing::error!(
-                        index,
-                        "the state of another node differs from that of the majority"
-                    );
-                    return;
-                }
-                Verdict::OddOneOut => return self.give_up(index).await,
-                Verdict::Open => {
-                    tracing::error!(
-                        index,
-                        "the states of two nodes differ: the others are asked which one is right"
-                    );
-                    sleep(RETRY_INTERVAL).await;
-                }
-            }
-        }
+    async fn compare(&self, index: u64, mine: u64) -> Verdict {
+        let replicas = self.membership.now().all().len();
+        judge(mine, &self.ask(index).await, replicas)
     }
 
     async fn ask(&self, index: u64) -> Vec<u64> {
@@ -245,7 +271,9 @@ mod tests {
 
     #[test]
     fn replica_whose_state_hash_differs_from_the_majority_is_identified() {
-        assert_eq!(judge(1, &[], 3), Verdict::Agreed);
+        assert_eq!(judge(1, &[], 1), Verdict::Agreed);
+        assert_eq!(judge(1, &[], 3), Verdict::Unanswered);
+        assert_eq!(judge(1, &[1], 5), Verdict::Unanswered);
         assert_eq!(judge(1, &[1], 3), Verdict::Agreed);
         assert_eq!(judge(1, &[1, 2], 3), Verdict::OthersDiffer);
         assert_eq!(judge(1, &[2, 2], 3), Verdict::OddOneOut);
@@ -253,6 +281,31 @@ mod tests {
         assert_eq!(judge(1, &[2, 3], 3), Verdict::Open);
         assert_eq!(judge(1, &[2, 2, 1], 5), Verdict::Open);
         assert_eq!(judge(1, &[2], 2), Verdict::Open);
+    }
+
+    /// Compares `count` states, which come at this interval, with two peers that differ and know each hash only `late`.
+    async fn difference(count: u64, interval: Duration, late: Duration) -> Option<u64> {
+        let ((states, waiting), began) = (mpsc::channel(1), tokio::time::Instant::now());
+        let compare = |index, mine: u64| {
+            let is_known = began.elapsed() >= interval * u32::try_from(index).unwrap() + late;
+            let others = is_known.then_some([!mine; 2]);
+            std::future::ready(judge(mine, others.as_slice().as_flattened(), 3))
+        };
+        let applying = async move {
+            for index in 0..count {
+                let _ = states.send((index, Box::default())).await;
+                sleep(interval).await;
+            }
+        };
+        let hashes = Hashes::default();
+        tokio::join!(find_own_difference(waiting, &hashes, compare), applying).0
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn replica_that_differs_finds_out_however_late_its_peers_have_their_hashes() {
+        let (idle, busy) = (Duration::from_hours(1), FIRST_PAUSE / 2);
+        assert_eq!(difference(1, idle, idle / 2).await, Some(0));
+        assert_eq!(difference(5, busy, busy / 2).await, Some(0));
     }
 
     #[test]
