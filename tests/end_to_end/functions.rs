@@ -2,6 +2,7 @@
 //! also subscribes HTTP endpoints.
 
 mod stories;
+mod under_chaos;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -414,28 +415,6 @@ async fn function_behind_a_topic_gets_three_attempts_from_a_detached_cluster_unt
         "{restarted}"
     );
     cluster.stdout(&["down"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn requests_for_functions_are_not_taken_for_those_of_the_command() {
-    let port = Port::new();
-    let (_folder, file) = queue_file(&format!(
-        "functions.charge = {{ url = '{}', queue = 'orders' }}",
-        port.url
-    ));
-    let _function = port.serve();
-    let with = |option: &str| binary::run(&["with", "--queues", &file, option, "--", "true"]);
-    let output = with("--chaos");
-    assert!(
-        errors(&output).contains("no request of the command"),
-        "{output:?}"
-    );
-    let output = with("--scenario=leader-kill");
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        printed.contains("the command made no request"),
-        "{output:?}"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

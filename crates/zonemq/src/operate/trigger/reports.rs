@@ -31,6 +31,8 @@ pub(crate) struct Reports {
     waiting_bytes: usize,
     /// Calls that were before those.
     gone: usize,
+    /// The warnings of triggers that are quiet, each as its line.
+    pub(crate) unprinted_warnings: Vec<String>,
 }
 
 #[derive(Debug, Default)]

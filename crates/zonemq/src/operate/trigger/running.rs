@@ -127,7 +127,7 @@ impl Triggers {
         })
     }
 
-    /// Prints nothing if `is_quiet`.
+    /// Prints nothing if `is_quiet`, and leaves the warnings in the [reports](Self::reports).
     pub(crate) fn quiet_if(self, is_quiet: bool) -> Triggers {
         Triggers { is_quiet, ..self }
     }
@@ -151,6 +151,9 @@ impl Triggers {
                     reports.send_modify(|it| it.note(at, &notice));
                     if !is_quiet && notice.is_news() {
                         print_error!("{name}: {notice}");
+                    } else if notice.is_warning() {
+                        let line = format!("{name}: {notice}");
+                        reports.send_modify(|it| it.unprinted_warnings.push(line));
                     }
                 }
             };

@@ -60,7 +60,15 @@ pub(super) struct Series {
 }
 
 /// Runs the command without chaos, and then with each behaviour that has a chance.
-pub(super) async fn run_all(runner: Runner, series: Series) -> Result<ExitCode, Failure> {
+pub(super) async fn run_all(mut runner: Runner, series: Series) -> Result<ExitCode, Failure> {
+    let ended = compare(&mut runner, series).await;
+    for warning in &runner.unprinted_warnings {
+        print_error!("{warning}");
+    }
+    ended
+}
+
+async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failure> {
     let folder = tempfile::Builder::new()
         .prefix("zonemq-chaos-")
         .tempdir()
@@ -127,7 +135,7 @@ pub(super) async fn run_all(runner: Runner, series: Series) -> Result<ExitCode, 
 
 /// A series of runs, each with a file for its output.
 struct Runs<'f> {
-    runner: Runner,
+    runner: &'f mut Runner,
     folder: &'f Path,
     count: usize,
     limit: Duration,

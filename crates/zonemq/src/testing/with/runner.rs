@@ -1,5 +1,6 @@
 //! Runs the command once, with a new cluster.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -45,6 +46,8 @@ pub(crate) struct Runner {
     functions: Functions,
     /// How many requests their triggers have made in the last run.
     requests_of_triggers: u64,
+    /// The warnings of their triggers in all unattended runs.
+    pub(super) unprinted_warnings: BTreeSet<String>,
     entry: Entry,
     /// The port of the entry, unless it is a free one.
     port: Option<u16>,
@@ -107,6 +110,7 @@ impl Runner {
             command,
             functions,
             requests_of_triggers: 0,
+            unprinted_warnings: BTreeSet::new(),
             entry,
             port,
             gives_hints,
@@ -201,6 +205,8 @@ impl Runner {
         );
         let code = self.run_in(&environment, unattended.as_ref()).await;
         self.requests_of_triggers = triggers.stop_soon().await.unwrap_or_default().requests;
+        let warnings = reports.borrow().unprinted_warnings.clone();
+        self.unprinted_warnings.extend(warnings);
         if let Some(router) = router {
             router.shutdown().await;
         }
