@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{QueueAttributeName, SendMessageBatchRequestEntry};
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -25,6 +25,7 @@ use tokio::task::JoinHandle;
 use zonemq_tests::binary::{self, assert_usage_error, errors};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Counts, Queue};
+use zonemq_tests::raw_http::Api;
 use zonemq_tests::wait;
 
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -418,22 +419,45 @@ async fn function_behind_a_topic_gets_three_attempts_from_a_detached_cluster_unt
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn http_endpoint_of_a_queue_file_gets_messages_without_confirming() {
+async fn http_endpoint_of_a_queue_file_is_asked_to_confirm_only_if_a_client_subscribes_it() {
     let port = Port::new();
-    let (_folder, file) = queue_file(&format!("topics.events.subscribers.'{}' = {{}}", port.url));
-    let cluster = TestCluster::start_with(&["--queue-groups", "3", "--queues", &file]);
+    let urls = (0..10).map(|it| format!("'{}{it}' = {{}}\n", port.url));
+    let (_folder, file) = queue_file(&format!(
+        "[topics.events.subscribers]\n{}",
+        urls.collect::<Vec<_>>().concat()
+    ));
     let mut endpoint = port.serve();
-    cluster.stdout(&["publish", "events", "shoes"]);
-    let notification = loop {
-        let event = endpoint.next().await.event;
-        if event["Type"] == "Notification" {
-            break event;
-        }
+    let cluster = TestCluster::start_with(&["--queue-groups", "3", "--queues", &file]);
+    let api = Api::at(cluster.api(1));
+    let reset = async |path| {
+        let response = api.request(Method::POST, path).send().await;
+        assert!(response.expect("a response").status().is_success());
     };
-    assert_eq!(notification["Message"], "shoes");
-    let link = notification["UnsubscribeURL"].as_str().expect("a link");
-    assert!(
-        link.starts_with(&format!("http://{}/?", cluster.api(1))),
-        "{link}"
+    for _ in 0..10 {
+        reset("/admin/reset?recreate").await;
+    }
+    cluster.stdout(&["publish", "events", "shoes"]);
+    for _ in 0..10 {
+        let event = endpoint.next().await.event;
+        assert_eq!(event["Message"], "shoes");
+        let link = event["UnsubscribeURL"].as_str().expect("a link");
+        let is_of = |node| link.starts_with(&format!("http://{}/?", cluster.api(node)));
+        assert!((1..=3).any(is_of), "{link}");
+    }
+
+    reset("/admin/reset").await;
+    let (topic, url) = (
+        api.create_topic("events", &[]).await,
+        format!("{}0", port.url),
+    );
+    let subscription = [
+        ("TopicArn", &*topic),
+        ("Protocol", "http"),
+        ("Endpoint", &url),
+    ];
+    api.sns("Subscribe", &subscription).await.ok();
+    assert_eq!(
+        endpoint.next().await.event["Type"],
+        "SubscriptionConfirmation"
     );
 }

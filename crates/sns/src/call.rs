@@ -7,6 +7,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
+use zonemq_queue::topics::command::TopicCommand;
 use zonemq_sqs::shared::{called_by, parameters, write_text};
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
@@ -145,6 +146,19 @@ impl Call {
     /// The operation that was called.
     pub fn operation(&self) -> Operation {
         self.operation
+    }
+
+    /// Keeps a subscription of an HTTP endpoint from storing the address that was called, for a request of the server
+    /// itself. The endpoint then gets links to the node that delivers.
+    pub fn forget_called_address(&mut self) {
+        if let Some(Command::Topic(command)) = &mut self.command
+            && let TopicCommand::SubscribeHttpEndpoint {
+                topic, subscriber, ..
+            } = &**command
+        {
+            let (topic, subscriber) = (topic.clone(), subscriber.clone());
+            **command = TopicCommand::SubscribeWith { topic, subscriber };
+        }
     }
 
     /// Moves the command out, to be proposed.

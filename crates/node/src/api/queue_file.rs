@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use axum::http::header::{CONTENT_TYPE, HOST};
-use axum::http::{HeaderValue, Request, request};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Request, request};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
@@ -19,7 +19,8 @@ use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
 
 use super::context::ApiContext;
-use super::{execution, service_call};
+use super::execution;
+use super::service_call::{self, Call};
 use crate::access::authentication::verified_caller;
 use crate::config::setup::{
     Attributes, QueueDefinition, TopicDefinition, is_fifo, is_http_endpoint,
@@ -351,20 +352,7 @@ async fn sns(
         .extend_pairs(parameters)
         .extend_pairs(entries)
         .finish();
-    // The confirmation and unsubscribe links of an HTTP endpoint are built from the host of its `Subscribe` request, so the
-    // request names this node's own address.
-    let own = node.config.links(None).endpoint;
-    let (scheme, host) = own.split_once("://").unwrap_or_default();
-    let request = Request::post("/")
-        .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-        .header(
-            HOST,
-            HeaderValue::from_str(host).unwrap_or(HeaderValue::from_static("localhost")),
-        )
-        .header(
-            "x-forwarded-proto",
-            if scheme == "https" { "https" } else { "http" },
-        );
+    let request = Request::post("/").header(CONTENT_TYPE, "application/x-www-form-urlencoded");
     call(node, request, form).await
 }
 
@@ -393,7 +381,11 @@ async fn call(
         Identity::Unverified
     };
     let response = match service_call::decode(&request, &defaults, &identity) {
-        Ok(call) => {
+        Ok(mut call) => {
+            // That is how `webhooks` tells the file's subscriptions from those of clients, and asks for no confirmation.
+            if let Call::Topics(call) = &mut call {
+                call.forget_called_address();
+            }
             let by = verified_caller(identity, Transport::default(), &defaults).map(Box::new);
             let answered = execution::answer(node, Ipv4Addr::LOCALHOST.into(), call, by, "").await;
             answered.unwrap_or_else(|missed| missed.into_response(""))

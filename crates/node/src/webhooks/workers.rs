@@ -79,6 +79,20 @@ fn is_paused(node: &WebhookContext, url: &str) -> bool {
     cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))
 }
 
+/// Whether the queue file has made this subscription, which it then confirms too. Unlike a client, it has called no address.
+fn is_of_queue_file(
+    node: &WebhookContext,
+    service: &LeaderService,
+    subscriber: &Subscriber,
+    url: &str,
+) -> bool {
+    let (file, topic) = (node.config.setup.file.as_ref(), &subscriber.topic);
+    let definition = file.and_then(|it| it.topics.get(&topic.name));
+    let has_no_caller = |state: &State| state.topics().called_at(topic, subscriber.id).is_none();
+    definition.is_some_and(|it| it.subscribers.contains_key(url))
+        && service.group.read(has_no_caller)
+}
+
 /// Starts workers for new subscriptions, and stops those of deleted ones.
 fn update_workers(
     node: &Arc<WebhookContext>,
@@ -100,7 +114,10 @@ fn update_workers(
         let Some(server) = &subscriber.http_endpoint else {
             continue;
         };
-        if is_paused(node, &server.url) {
+        if is_paused(node, &server.url)
+            || !subscriber.is_confirmed()
+                && is_of_queue_file(node, &service, &subscriber, &server.url)
+        {
             continue;
         }
         let key = (subscriber.topic.clone(), subscriber.id);
