@@ -231,6 +231,7 @@ fn defaults(config: &NodeConfig) -> Defaults {
         address: Some(config.api),
         cooldown: config.cooldown,
         is_for_tests: config.setup.is_for_tests,
+        is_for_development: config.setup.is_for_development,
         found_by_name: config.setup.found_by_name(),
     }
 }

@@ -83,6 +83,11 @@ pub(crate) fn create(
     if !is_name || topic.name.len() > NAME_CHARACTERS || topic.is_fifo() != is_fifo {
         return Err(Error::invalid("Topic Name"));
     }
+    if input.given("DataProtectionPolicy").is_some() && !caller.is_for_development {
+        return Err(Error::invalid(
+            "DataProtectionPolicy Reason: not supported, because topics neither mask nor deny sensitive data",
+        ));
+    }
     let contract = attributes.remove("Contract");
     for (name, value) in &attributes {
         let unknown = format!("Attributes Reason: Unknown attribute {name}");
@@ -130,6 +135,9 @@ fn check_attribute(
     }
     let complaint = match name {
         _ if value.len() > ATTRIBUTE_BYTES => "the value is too long",
+        "ArchivePolicy" if !value.is_empty() && !caller.is_for_development => {
+            "not supported, because topics do not archive messages"
+        }
         "ArchivePolicy" if !value.is_empty() && !is_archive_policy(value) => {
             r#"must have the form {"MessageRetentionPeriod": 30}, with 1 to 365 days"#
         }

@@ -25,6 +25,9 @@ pub struct Defaults {
     /// Whether the server is for tests. It then accepts queue URLs of emulators, such as `/queue/orders`, the attribute
     /// `QueueName`, and subscriptions of e-mail addresses.
     pub is_for_tests: bool,
+    /// Whether the server is for development or tests. Its topics then accept an `ArchivePolicy` and a
+    /// `DataProtectionPolicy`, which have no effect.
+    pub is_for_development: bool,
     /// The queues whose ARN may have any region and account, as in ElasticMQ, unless signatures are required.
     pub found_by_name: QueueNames,
 }
@@ -62,6 +65,7 @@ impl Default for Defaults {
             address: None,
             cooldown: Cooldown::Off,
             is_for_tests: false,
+            is_for_development: false,
             found_by_name: QueueNames::None,
         }
     }

@@ -36,6 +36,8 @@ pub struct RequestCaller {
     pub policies_apply: bool,
     /// Whether a subscription may name its queue by a URL, or have an e-mail address, as emulators allow.
     pub is_for_tests: bool,
+    /// See [`Defaults::is_for_development`].
+    pub is_for_development: bool,
     /// The X-Ray trace header, to be stored with messages.
     pub trace_header: Option<String>,
 }
@@ -54,6 +56,7 @@ pub fn called_by(
         requester: caller.requester(),
         policies_apply: caller.policies_apply,
         is_for_tests: caller.is_for_tests,
+        is_for_development: defaults.is_for_development,
         trace_header: caller.trace_header.map(str::to_owned),
     }
 }

@@ -15,6 +15,9 @@ pub type Attributes = BTreeMap<String, String>;
 pub struct Setup {
     /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
     pub is_for_tests: bool,
+    /// Whether the node belongs to a server for development or tests, which accepts settings that have no effect.
+    #[serde(default)]
+    pub is_for_development: bool,
     /// Whether the node logs requests for queues and topics that do not exist. Dropped messages are logged in either case,
     /// within a rate limit.
     #[serde(skip)]

@@ -97,18 +97,45 @@ const DIFFERENCES: &[Difference] = &[
             );
         },
     ),
-    ("an ArchivePolicy has no effect", |server| {
-        fifo_topic(server);
-        let archive = [
-            ("TopicArn", FIFO),
-            ("AttributeName", "ArchivePolicy"),
-            ("AttributeValue", r#"{"MessageRetentionPeriod":"30"}"#),
-        ];
-        server.ok("SetTopicAttributes", &archive);
-        let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
-        assert!(response.contains("key=ArchivePolicy value={"), "{response}");
-        server.ok("DeleteTopic", &[("TopicArn", FIFO)]);
-    }),
+    (
+        "an ArchivePolicy is rejected, except by servers for development and tests",
+        |server| {
+            fifo_topic(server);
+            let policy = r#"{"MessageRetentionPeriod":"30"}"#;
+            let set = |value| {
+                [
+                    ("TopicArn", FIFO),
+                    ("AttributeName", "ArchivePolicy"),
+                    ("AttributeValue", value),
+                ]
+            };
+            let create = [
+                ("Name", "archived.fifo"),
+                ("Attributes.entry.1.key", "FifoTopic"),
+                ("Attributes.entry.1.value", "true"),
+                ("Attributes.entry.2.key", "ArchivePolicy"),
+                ("Attributes.entry.2.value", policy),
+            ];
+            let why = "Invalid parameter: ArchivePolicy Reason: not supported, because topics do not archive messages";
+            server.refuses("CreateTopic", &create, (400, "InvalidParameter", why));
+            server.refuses(
+                "SetTopicAttributes",
+                &set(policy),
+                (400, "InvalidParameter", why),
+            );
+            server.defaults.is_for_development = true;
+            server.ok("CreateTopic", &create);
+            server.ok("SetTopicAttributes", &set(policy));
+
+            // Any server returns a stored policy, and removes it.
+            server.defaults.is_for_development = false;
+            let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+            assert!(response.contains("key=ArchivePolicy value={"), "{response}");
+            server.ok("SetTopicAttributes", &set("{}"));
+            let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
+            assert!(!response.contains("ArchivePolicy"), "{response}");
+        },
+    ),
     ("a ReplayPolicy is rejected", |server| {
         fifo_topic(server);
         let queue = server.queue("q.fifo");
@@ -125,13 +152,22 @@ const DIFFERENCES: &[Difference] = &[
         let why = "Invalid parameter: Attributes Reason: ReplayPolicy: not supported, because topics do not archive messages";
         server.refuses("Subscribe", &replay, (400, "InvalidParameter", why));
     }),
-    ("a DataProtectionPolicy is ignored", |server| {
-        let create = [
-            ("Name", "masked"),
-            ("DataProtectionPolicy", r#"{"Name":"n"}"#),
-        ];
-        server.ok("CreateTopic", &create);
-    }),
+    (
+        "a DataProtectionPolicy is rejected, except by servers for development and tests",
+        |server| {
+            let create = [
+                ("Name", "masked"),
+                ("DataProtectionPolicy", r#"{"Name":"n"}"#),
+            ];
+            let (status, _, why) = server.call("CreateTopic", &create).expect_err("refused");
+            assert!(
+                status == 400 && why.contains("DataProtectionPolicy Reason: not supported"),
+                "{why}"
+            );
+            server.defaults.is_for_development = true;
+            server.ok("CreateTopic", &create);
+        },
+    ),
     ("topics have an attribute Contract", |server| {
         set(
             server,

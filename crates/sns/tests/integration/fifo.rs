@@ -90,6 +90,7 @@ fn fifo_topics_accept_true_in_any_case_and_an_archive_policy() {
             ("AttributeValue", value),
         ]
     };
+    server.defaults.is_for_development = true;
     // The forms that CloudFormation, SDKs and Terraform write.
     for policy in [
         r#"{"MessageRetentionPeriod":30}"#,

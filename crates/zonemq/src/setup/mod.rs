@@ -127,6 +127,7 @@ impl SetupPlan {
         let is_of_elasticmq = file.as_ref().is_some_and(|it| it.is_of_elasticmq);
         Setup {
             is_for_tests: is_for_tests || is_of_elasticmq || !self.scripts.is_empty(),
+            is_for_development: true,
             progress: match file {
                 Some(_) => self.progress(SetupStage::File),
                 None => self.progress_after_file(),
