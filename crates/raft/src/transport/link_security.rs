@@ -14,7 +14,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{CertificateError, ClientConfig, OtherError, ServerConfig};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use zonemq_keys::ClusterKey;
@@ -74,17 +74,26 @@ pub(crate) enum SecurityError {
          --cluster-key"
     )]
     OtherKeyThere,
+    #[error(
+        "a node tried to connect that expects another node at this address: its member list or DNS is out of date"
+    )]
+    OtherNodeExpected,
 }
 
-/// Explains the error of a connection that this node has opened. With raw public keys, a TLS error is taken to mean a
-/// wrong key.
+/// Explains the error of a connection that this node has opened. With raw public keys, a TLS error means a wrong key,
+/// unless the key is that of another member.
 pub(crate) fn explained(error: io::Error) -> io::Error {
-    match error.get_ref() {
-        Some(reason) if reason.is::<rustls::Error>() => {
-            io::Error::other(SecurityError::OtherKeyThere)
+    match tls_error(&error) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::Other(OtherError(reason)))) => {
+            io::Error::other(reason.clone())
         }
-        _ => error,
+        Some(_) => io::Error::other(SecurityError::OtherKeyThere),
+        None => error,
     }
+}
+
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
 }
 
 /// Why a key cannot be used for TLS.
@@ -168,7 +177,12 @@ impl LinkSecurity {
         if !keys.cluster.is_empty() {
             let theirs = Expected::from(public_keys(&keys.cluster, peer)?);
             modes.push(LinkMode::Tls {
-                config: Arc::new(raw_keys::client(&keys.provider, &keys.own, theirs)?),
+                config: Arc::new(raw_keys::client(
+                    &keys.provider,
+                    &keys.own,
+                    theirs,
+                    keys.members.clone(),
+                )?),
                 name: keys.own.server_name()?,
             });
         }
@@ -206,9 +220,13 @@ impl LinkSecurity {
             (_, false) => return Err(io::Error::other(SecurityError::NoKeyThere)),
         };
         let stream = TlsAcceptor::from(config).accept(stream).await;
-        let stream = stream.map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => io::Error::other(SecurityError::WrongKey),
-            _ => error,
+        let stream = stream.map_err(|error| match tls_error(&error) {
+            // A client sees this node's key only if they share a cluster key, so it has rejected the node's id.
+            Some(rustls::Error::AlertReceived(_)) => {
+                io::Error::other(SecurityError::OtherNodeExpected)
+            }
+            Some(_) => io::Error::other(SecurityError::WrongKey),
+            None => error,
         })?;
         let key = stream
             .get_ref()

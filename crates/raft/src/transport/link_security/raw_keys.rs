@@ -17,7 +17,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error,
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, OtherError,
     PeerIncompatible, ServerConfig, SignatureScheme, version,
 };
 use zonemq_keys::{ClusterKey, Purpose};
@@ -89,7 +89,7 @@ pub(super) fn server(
 ) -> Result<ServerConfig, Error> {
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&version::TLS13])?
-        .with_client_cert_verifier(Arc::new(Peer::new(provider, members, own)))
+        .with_client_cert_verifier(Arc::new(Peer::new(provider, members.clone(), members, own)))
         .with_cert_resolver(own.clone());
     // Every connection authenticates again. Connections last long, so that costs little.
     config.send_tls13_tickets = 0;
@@ -100,11 +100,12 @@ pub(super) fn client(
     provider: &Arc<CryptoProvider>,
     own: &Arc<OwnKeys>,
     theirs: Expected,
+    members: Expected,
 ) -> Result<ClientConfig, Error> {
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&version::TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Peer::new(provider, theirs, own)))
+        .with_custom_certificate_verifier(Arc::new(Peer::new(provider, theirs, members, own)))
         .with_client_cert_resolver(own.clone());
     config.resumption = Resumption::disabled();
     Ok(config)
@@ -206,19 +207,32 @@ impl ResolvesClientCert for OwnKeys {
     }
 }
 
+/// The error that a peer has the key of this member instead of the expected one.
+#[derive(Debug, thiserror::Error)]
+#[error("n{0} answers at its address: the member list or DNS is out of date")]
+struct OtherNode(NodeId);
+
 /// Accepts peers that prove to have the private key of an expected public key.
 #[derive(Debug)]
 struct Peer {
     provider: Arc<CryptoProvider>,
     expected: Expected,
+    /// The keys of all members, to name one that is not expected.
+    members: Expected,
     hints: Vec<DistinguishedName>,
 }
 
 impl Peer {
-    fn new(provider: &Arc<CryptoProvider>, expected: Expected, own: &OwnKeys) -> Peer {
+    fn new(
+        provider: &Arc<CryptoProvider>,
+        expected: Expected,
+        members: Expected,
+        own: &OwnKeys,
+    ) -> Peer {
         Peer {
             provider: provider.clone(),
             expected,
+            members,
             hints: own.hints(),
         }
     }
@@ -226,6 +240,8 @@ impl Peer {
     fn check(&self, key: &CertificateDer<'_>) -> Result<(), Error> {
         if self.expected.node_of(key.as_ref()).is_some() {
             Ok(())
+        } else if let Some(node) = self.members.node_of(key.as_ref()) {
+            Err(CertificateError::Other(OtherError(Arc::new(OtherNode(node)))).into())
         } else {
             Err(CertificateError::ApplicationVerificationFailure.into())
         }
