@@ -1,5 +1,7 @@
 //! `zonemq test`: a server for the tests of other projects, which can be reset, inspected and moved forward in time.
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 use std::time::Duration;
 
 use aws_sdk_sqs::config::{Config, Region};
@@ -108,4 +110,41 @@ async fn chain_of_dead_letter_queues_from_a_template_keeps_its_settings() {
     let input = json!({"QueueUrl": last["QueueUrl"], "AttributeNames": ["All"]});
     let found = api.call("GetQueueAttributes", &input).await.value();
     assert_eq!(found["Attributes"]["VisibilityTimeout"], "120");
+}
+
+#[test]
+fn json_comes_before_all_warnings_and_a_failed_start_prints_them_too() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("queues.toml");
+    let printed = |attributes: &str| {
+        let text = format!(
+            "[topics.events]\nsubscribers = {{ email = {{}}, emails = {{}} }}\n{attributes}"
+        );
+        std::fs::write(&file, text).expect("written");
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        let mut server = binary::command()
+            .args(binary::words(
+                "test --local --port 0 --json --stop-with-input --hints off --queues",
+            ))
+            .arg(&file)
+            .stdin(Stdio::piped())
+            .stdout(writer.try_clone().expect("shared"))
+            .stderr(writer)
+            .spawn()
+            .expect("it starts");
+        let lines: Vec<String> = BufReader::new(reader)
+            .lines()
+            .map_while(Result::ok)
+            .take(2)
+            .collect();
+        server.wait().expect("it stops with its input");
+        lines
+    };
+    let lines = printed("");
+    assert!(
+        lines[0].starts_with('{') && lines[1].contains("warning"),
+        "{lines:?}"
+    );
+    let lines = printed("attributes = { SignatureVersion = 9 }");
+    assert!(lines[0].contains("warning"), "{lines:?}");
 }

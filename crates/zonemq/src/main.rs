@@ -50,6 +50,12 @@ use terminal::output::{print_error, print_line};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    let code = run();
+    terminal::output::release_errors();
+    code
+}
+
+fn run() -> ExitCode {
     let command = match parse() {
         Ok(command) => command,
         Err(code) => return code,
@@ -75,6 +81,7 @@ fn parse() -> Result<Command, ExitCode> {
     all = testing::own_server::as_default_endpoint(all, &words);
     let matches = all.try_get_matches_from_mut(words);
     let matches = matches.map_err(|error| reject(&help::with_safe_advice(error)))?;
+    operate::up::hold_warnings_for_json(&matches);
     environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;
     operate::ignored_input::of_command(&Cli::command(), &matches);
     let cli = Cli::from_arg_matches(&matches).map_err(|error| reject(&error))?;

@@ -10,7 +10,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use clap::Args;
+use clap::{ArgMatches, Args};
 use tempfile::TempDir;
 use zonemq_faults::chaos::Behaviour;
 use zonemq_node::Setup;
@@ -36,7 +36,7 @@ use crate::options::{Auth, DataArgs, Switch};
 use crate::setup::init_scripts::ScriptRunner;
 use crate::setup::{SetupArgs, SetupPlan, WaitingNodes};
 use crate::terminal::confirmation::name_cluster;
-use crate::terminal::output::{print_error, print_line};
+use crate::terminal::output::{hold_errors, print_error, print_line, release_errors};
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
@@ -118,6 +118,19 @@ impl UpArgs {
 /// Tools that were written for LocalStack wait for this line in the output of a server for tests.
 pub(crate) const READY_LINE: &str = "Ready.";
 
+/// Holds back all warnings of `up --json` and `test --json` until the JSON is printed, because programs that read both
+/// outputs expect it in the first line. The cluster of `with` has a pipe of its own for the JSON.
+pub(crate) fn hold_warnings_for_json(matches: &ArgMatches) {
+    let is_held = match matches.subcommand() {
+        Some(("test", given)) => given.get_flag("json"),
+        Some(("up", given)) => given.get_flag("json") && !given.get_flag("temporary"),
+        _ => false,
+    };
+    if is_held {
+        hold_errors();
+    }
+}
+
 /// Refuses options that do not fit together, and names input that has no effect.
 fn check_input(args: &UpArgs) -> Result<(), Failure> {
     if args.other_services.other_services.is_some() && !args.temporary {
@@ -177,8 +190,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         .service
         .hints
         .map_or(!args.is_internal(), |it| it == Switch::On);
-    let checks_region = shows_hints && !args.is_internal();
-    if checks_region && !args.json {
+    if shows_hints && !args.is_internal() {
         plan.check_region(&cluster.service.region, args.given);
     }
     let _hints = shows_hints.then(|| HintPrinter::start(folder.clone()));
@@ -221,10 +233,6 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     }
     let triggers = ready?;
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
-    // Programs that read both outputs expect the JSON in the first line.
-    if checks_region && args.json {
-        plan.check_region(&cluster.service.region, args.given);
-    }
     // Programs expect a single line.
     let announce = |news: &str| {
         if !args.json {
@@ -255,6 +263,7 @@ async fn print_ready(
     let status = status::collect(folder, cluster).await?;
     if args.json {
         print_json(folder, cluster)?;
+        release_errors();
     } else {
         print_welcome(folder, cluster, &status, took)?;
         for sentence in status.disk_advice() {

@@ -8,11 +8,15 @@
 
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::{FileType, fstat};
 use rustix::io::Errno;
 
 use super::style::{escaped, styled};
+
+/// The text for standard error, while it is [held back](hold_errors).
+static HELD_ERRORS: Mutex<Option<String>> = Mutex::new(None);
 
 /// Like `println!`, but ignores a closed output.
 macro_rules! print_line {
@@ -55,7 +59,24 @@ pub(crate) fn prompt(question: &str) -> io::Result<()> {
 
 /// Writes to standard error. If that fails, there is no other way to report it.
 pub(crate) fn error_text(complaint: &str) {
-    let _ = io::stderr().lock().write_all(escaped(complaint).as_bytes());
+    match &mut *held_errors() {
+        Some(held) => held.push_str(complaint),
+        None => drop(io::stderr().lock().write_all(escaped(complaint).as_bytes())),
+    }
+}
+
+/// Keeps everything for standard error in memory until [`release_errors`].
+pub(crate) fn hold_errors() {
+    held_errors().get_or_insert_default();
+}
+
+pub(crate) fn release_errors() {
+    let held = held_errors().take();
+    error_text(&held.unwrap_or_default());
+}
+
+fn held_errors() -> MutexGuard<'static, Option<String>> {
+    HELD_ERRORS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn check_written(written: io::Result<()>) {
