@@ -236,3 +236,14 @@ async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reac
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn similar_name_is_suggested_although_another_group_is_silent() {
+    let cluster = TestCluster::start_with(&["--queue-groups", "2", "--nodes-per-zone", "2"]);
+    let status = cluster.groups_placed().await;
+    assert_eq!(status.queue_groups[1].voters, SECOND_GROUP.into());
+    cluster.create_queue(1, QUEUES[0]).await;
+    cluster.fault_nodes("pause", &SECOND_GROUP);
+    let (_, hint) = cluster.get(1, "/admin/near-match?queue=baskte").await;
+    assert_eq!(hint, "Did you mean basket?");
+}

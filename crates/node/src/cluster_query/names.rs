@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::timeout;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 
@@ -14,7 +15,7 @@ use super::group_queries::{GroupQuery, Replicas};
 use crate::mistakes::Named;
 use crate::routing::router::Router;
 
-/// The timeout of a whole search for a similar name. An error response may be waiting for the result.
+/// How long a search for a similar name waits for a group. An error response may be waiting for the result.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 /// If the longer of two names has at least this many characters, two typos are allowed.
 const LONG_NAME: usize = 10;
@@ -45,16 +46,20 @@ pub(crate) async fn names_in(
 }
 
 /// Finds the existing queue or topic that is most similar to `wanted`, which may be `wanted` itself. `except` is never
-/// returned. A group whose query fails quickly is left out. But one [`SEARCH_TIMEOUT`] covers all groups, so a single
-/// silent group makes the result `None`.
+/// returned. Groups that do not answer within [`SEARCH_TIMEOUT`] are left out.
 pub(crate) async fn nearest(
     router: &Router,
     wanted: &Named,
     except: Option<&Named>,
 ) -> Option<Named> {
-    let parts = GroupQuery::Names.ask_all(router, |replicas| names_in(router, replicas));
-    let parts = timeout(SEARCH_TIMEOUT, parts).await.ok()?;
-    let parts = parts.iter().flatten().flatten();
+    // Each group is asked on its own, because a node answers for all groups of a query at once.
+    let (question, mut asked) = (GroupQuery::Names, Vec::new());
+    for route in router.groups.routes_to_queues() {
+        let names = question.ask(router, route, |replica| names_in(router, vec![replica]));
+        asked.push(timeout(SEARCH_TIMEOUT, names));
+    }
+    let parts = join_all(asked).await;
+    let parts = parts.iter().flatten().flatten().flatten();
     nearest_of(
         wanted,
         parts.flat_map(|(queues, topics)| {
