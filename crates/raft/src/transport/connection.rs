@@ -20,6 +20,7 @@ use zonemq_world::{Address, Network};
 use crate::coalescing::{Added, coalesce};
 use crate::disk_times::DiskTimes;
 use crate::lease::RemoteClock;
+use crate::log_throttle::LogThrottle;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
@@ -79,6 +80,7 @@ pub(crate) struct Reachability {
     node: NodeId,
     is_logged: bool,
     is_lost: AtomicBool,
+    refusals: LogThrottle,
     /// Whether the peer has answered the greeting on the current connection.
     is_met: AtomicBool,
     unanswered: Unanswered,
@@ -103,6 +105,7 @@ impl Reachability {
             node,
             is_logged: class == TrafficClass::Control,
             is_lost: AtomicBool::new(false),
+            refusals: LogThrottle::default(),
             is_met: AtomicBool::new(false),
             unanswered: Unanswered::default(),
             round_trips: RoundTrips::new(),
@@ -152,7 +155,10 @@ impl Reachability {
     }
 
     fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
-        if !self.is_lost.swap(true, Ordering::Relaxed) && self.is_logged {
+        // A refusal says more than the error of the network with which the peer was lost.
+        let is_new_refusal =
+            error.kind() == io::ErrorKind::Other && self.refusals.admits(&error.to_string());
+        if (!self.is_lost.swap(true, Ordering::Relaxed) || is_new_refusal) && self.is_logged {
             let addresses: Vec<String> = peer.addresses().map(Address::to_string).collect();
             let address = addresses.join(", ");
             tracing::warn!(node = self.node, %address, %error, "cannot reach a node");
