@@ -3,6 +3,7 @@
 import http.server
 import itertools
 import json
+import pathlib
 import queue as channel
 import re
 import signal
@@ -14,6 +15,7 @@ from nodes import eventually
 from queues import Queue, Topic, bodies, fifo_queue, fifo_topic, name_in
 
 BALLAST = 200_000
+TOOLS = pathlib.Path(__file__).parents[2] / ".tools"
 
 
 def restored(beside, original, file, size):
@@ -284,3 +286,25 @@ def test_an_empty_node_between_two_clusters_takes_entries_from_only_one(start):
         cluster.start([node])
     cluster.until_whole()
     assert bodies(queue.drain()) == ["before the backup"]
+
+
+def with_wall_clock_in(file):
+    """Begins a command whose wall clock is set by this file. Its monotonic clock stays real."""
+    roots = TOOLS / "libfaketime/root", pathlib.Path("/")
+    library = next(it for root in roots for it in root.glob("usr/lib/*/faketime/libfaketime.so.1"))
+    settings = f"FAKETIME_TIMESTAMP_FILE={file}", "FAKETIME_NO_CACHE=1", "DONT_FAKE_MONOTONIC=1"
+    return "env", f"LD_PRELOAD={library}", *settings
+
+
+def test_messages_do_not_age_by_the_lag_that_the_queue_time_had_in_a_backup(machines, beside):
+    cluster = machines(1, groups=0)
+    clock = cluster.folder / "clock"
+    clock.write_text("-5d")
+    cluster.prefix = with_wall_clock_in(clock)
+    cluster.begin()
+    clock.write_text("+0")
+    queue = Queue(cluster, "orders")
+    queue.send("shoes")
+    cluster.operate("backup", "file")
+    copy = restored(beside, cluster, cluster.folder / "file", 1)
+    assert bodies(in_copy(copy, queue).receive()) == ["shoes"]
