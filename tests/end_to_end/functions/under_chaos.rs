@@ -36,7 +36,7 @@ async fn deletion_of_listed_failures_is_reported_once_for_all_runs() {
     ));
     let (mut function, called) = (port.serve(), folder.path().join("called"));
     let script = format!(
-        r#"rm -f {0}; curl -sf "$AWS_ENDPOINT_URL/000000000000/orders" -d 'Action=SendMessage&MessageBody=shoes' &&
+        r#"rm -f {0}; curl -sf "$AWS_ENDPOINT_URL_SQS/000000000000/orders" -d 'Action=SendMessage&MessageBody=shoes' &&
            until [ -e {0} ]; do sleep 0.1; done"#,
         called.display()
     );
