@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use ciborium::Value as Cbor;
+use ciborium_ll::{Decoder, Header};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request, Response, StatusCode};
 use serde_json::{Map, Value, json};
 use zonemq_queue::time::Millis;
+use zonemq_sqs::json_size::{self, MAX_VALUES};
 use zonemq_sqs::shared::{signed_service, timestamp, write_text};
 
 /// The name of CloudWatch in signatures.
@@ -69,7 +71,7 @@ impl Protocol {
         match self {
             Protocol::Json => (
                 target(request).unwrap_or_default().to_owned(),
-                or_empty(serde_json::from_slice(body).ok()),
+                or_empty(json_size::parse(body)),
             ),
             Protocol::Cbor => {
                 let operation = request
@@ -77,18 +79,18 @@ impl Protocol {
                     .path()
                     .trim_start_matches(CBOR_PATH)
                     .to_owned();
-                (
-                    operation,
-                    or_empty(ciborium::from_reader(body).ok().map(from_cbor)),
-                )
+                // The key of a member is an item too.
+                let is_small = cbor_items(body) <= 2 * MAX_VALUES;
+                let input = is_small.then(|| ciborium::from_reader(body).ok()).flatten();
+                (operation, or_empty(input.map(from_cbor)))
             }
             Protocol::Query => {
                 let of_uri = request.uri().query().unwrap_or_default().as_bytes();
-                let mut input = json!({});
+                let (mut input, mut room) = (json!({}), MAX_VALUES);
                 let mut parameters =
                     form_urlencoded::parse(of_uri).chain(form_urlencoded::parse(body));
-                let read =
-                    parameters.try_for_each(|(name, value)| insert(&mut input, &name, &value));
+                let read = parameters
+                    .try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut room));
                 let operation = input["Action"].as_str().unwrap_or_default().to_owned();
                 (operation, read.map(|()| input))
             }
@@ -180,12 +182,13 @@ impl Protocol {
     }
 }
 
-/// Adds a parameter such as `Dimensions.member.1.Name`. `None` if it contradicts another one.
-fn insert(input: &mut Value, name: &str, value: &str) -> Option<()> {
+/// Adds a parameter such as `Dimensions.member.1.Name`. `None` if it contradicts another one, or needs more new values than
+/// there is `room` for.
+fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Option<()> {
     let (mut place, mut parts) = (input, name.split('.').take(MAX_DEPTH));
     while let Some(part) = parts.next() {
         place = if part == "member" {
-            let number = parts
+            let number: usize = parts
                 .next()?
                 .parse()
                 .ok()
@@ -194,17 +197,32 @@ fn insert(input: &mut Value, name: &str, value: &str) -> Option<()> {
                 *place = json!([]);
             }
             let list = place.as_array_mut()?;
+            *room = room.checked_sub(number.saturating_sub(list.len()))?;
             list.resize(list.len().max(number), Value::Null);
             &mut list[number - 1]
         } else {
             if place.is_null() {
                 *place = json!({});
             }
-            place.as_object_mut()?.entry(part).or_insert(Value::Null)
+            let members = place.as_object_mut()?;
+            *room = room.checked_sub(usize::from(!members.contains_key(part)))?;
+            members.entry(part).or_insert(Value::Null)
         };
     }
     *place = json!(value);
     Some(())
+}
+
+/// The number of data items, up to the first one that is invalid.
+fn cbor_items(mut cbor: &[u8]) -> usize {
+    let mut count = 0;
+    while let Ok(header) = Decoder::from(&mut cbor).pull() {
+        count += 1;
+        if let Header::Text(Some(length)) | Header::Bytes(Some(length)) = header {
+            cbor = cbor.get(length..).unwrap_or_default();
+        }
+    }
+    count
 }
 
 /// The parser has limited its depth.
@@ -274,5 +292,28 @@ impl Output {
             }
         }
         xml
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn input_with_too_many_values_is_not_parsed() {
+        for (count, is_read) in [(MAX_VALUES / 4, true), (MAX_VALUES, false)] {
+            let input = json!({ "List": vec![json!({ "a": "" }); count] });
+            let mut cbor = Vec::new();
+            ciborium::into_writer(&input, &mut cbor).unwrap();
+            let form: Vec<_> = (0..count).map(|it| format!("{it}.a=")).collect();
+            for (protocol, body) in [
+                (Protocol::Json, input.to_string().into_bytes()),
+                (Protocol::Cbor, cbor),
+                (Protocol::Query, form.join("&").into_bytes()),
+            ] {
+                let (_, read) = protocol.read(&Request::new(body.into()));
+                assert_eq!(read.is_some(), is_read, "{protocol:?}");
+            }
+        }
     }
 }

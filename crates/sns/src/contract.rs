@@ -9,12 +9,17 @@ use serde_json::Value;
 use zonemq_contracts::{Schema, check_cost};
 use zonemq_queue::topics::command::Publication;
 use zonemq_queue::topics::contract::{Contract, Mode};
+use zonemq_sqs::json_size::count_outside_strings;
 
 use crate::error::Error;
 use crate::topics::ATTRIBUTE_BYTES;
 
 /// The size of the cache of compiled contracts.
 const MAX_CACHED: usize = 256;
+/// A message is validated as a tree of values, in which an object takes about 700 bytes.
+const MAX_OBJECTS: usize = 50_000;
+/// No topic accepts a longer message, but its size is checked only after its contract.
+const MAX_BODY_BYTES: usize = 1 << 20;
 /// Maximum length of a reason, which quotes the message.
 const REASON_CHARACTERS: usize = 300;
 
@@ -86,6 +91,11 @@ impl Contracts {
         let messages = publications.iter().filter(|it| it.is_message());
         let bodies = messages.map(|it| &it.message.content.body);
         let reasons = bodies.filter_map(|body| {
+            if body.len() > MAX_BODY_BYTES || count_outside_strings(body, b"{") > MAX_OBJECTS {
+                return Some(format!(
+                    "the message has more than {MAX_OBJECTS} objects or 1 MiB, and cannot be validated"
+                ));
+            }
             let Ok(body) = serde_json::from_slice::<Value>(body) else {
                 return Some("the message is not valid JSON".to_owned());
             };

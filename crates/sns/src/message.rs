@@ -12,6 +12,7 @@ use zonemq_queue::message::{
 };
 use zonemq_queue::topics::command::{Part, Publication};
 use zonemq_queue::topics::endpoint::Scheme;
+use zonemq_sqs::json_size;
 use zonemq_sqs::shared::{RequestCaller, is_number};
 
 use crate::error::{Error, Kind};
@@ -107,8 +108,8 @@ fn checked_subject(subject: &str) -> Result<String, Error> {
 /// Reads a message with a text for each protocol. Returns the text for queues, and those for HTTP endpoints that differ
 /// from it.
 fn texts(message: &str) -> Result<(String, Vec<(Scheme, String)>), Error> {
-    let texts: BTreeMap<String, Value> = serde_json::from_str(message)
-        .map_err(|_| Error::invalid("Message Structure - JSON message body failed to parse"))?;
+    let texts: BTreeMap<String, Value> = json_size::parse(message.as_bytes())
+        .ok_or_else(|| Error::invalid("Message Structure - JSON message body failed to parse"))?;
     let text = |protocol| texts.get(protocol).and_then(Value::as_str);
     let default = text("default").ok_or_else(|| {
         Error::invalid("Message Structure - No default entry in JSON message body")

@@ -14,6 +14,7 @@ use zonemq_queue::topics::endpoint::{EmailProtocol, Endpoint, NewSubscriber, Tok
 use zonemq_queue::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, SubscriptionOptions,
 };
+use zonemq_sqs::json_size;
 use zonemq_sqs::shared::{
     RequestCaller, arn_of_queue, arn_of_topic, name_in_emulator_url, queue_of_arn,
 };
@@ -231,7 +232,7 @@ fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, 
         "RedrivePolicy" => redrive_policy(value).map(SubscriptionChange::DeadLetterQueue),
         "DeliveryPolicy" if value.is_empty() => Ok(SubscriptionChange::DeliveryPolicy(None)),
         "DeliveryPolicy" => {
-            let policy: Option<Value> = serde_json::from_str(value).ok();
+            let policy: Option<Value> = json_size::parse(value.as_bytes());
             let policy = policy.filter(|it| value.len() <= DELIVERY_POLICY_BYTES && it.is_object());
             let policy = policy.ok_or("DeliveryPolicy: failed to parse JSON.")?;
             validation::of_subscription(&policy).map_err(|why| format!("DeliveryPolicy: {why}"))?;
@@ -249,8 +250,8 @@ fn redrive_policy(text: &str) -> Result<Option<QueueKey>, String> {
     if text.is_empty() {
         return Ok(None);
     }
-    let policy: Value = serde_json::from_str(text)
-        .map_err(|_| "RedrivePolicy: failed to parse JSON.".to_owned())?;
+    let policy: Value =
+        json_size::parse(text.as_bytes()).ok_or("RedrivePolicy: failed to parse JSON.")?;
     let queue = policy["deadLetterTargetArn"]
         .as_str()
         .and_then(queue_of_arn);

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use serde_json::Value;
+use zonemq_sqs::json_size;
 use zonemq_sqs::shared::signed_service;
 
 /// Copying a request body stops at this size. The call that creates a Lambda function can contain the function's code.
@@ -94,7 +95,7 @@ impl TargetWatch {
         let (resource, body) = (self.resource, self.body.lock());
         let source = match resource {
             "a pipe" => {
-                let input: Value = serde_json::from_slice(&body).ok()?;
+                let input: Value = json_size::parse(&body)?;
                 target_in(input["Source"].as_str()?)?
             }
             "a stack" => {
@@ -115,7 +116,7 @@ impl TargetWatch {
     pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let target = if resource == "a function" {
-            let input: Value = serde_json::from_slice(&body).ok()?;
+            let input: Value = json_size::parse(&body)?;
             TARGETS_OF_FUNCTIONS
                 .iter()
                 .find_map(|it| target_in(input.pointer(it)?.as_str()?))

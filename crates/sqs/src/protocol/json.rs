@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::content_type;
 use crate::error::{Error, ErrorCode};
+use crate::json_size::{MAX_VALUES, has_too_many_values};
 use crate::operation_name::OperationName;
 use crate::shapes::Structure;
 use text::TextFormatter;
@@ -50,6 +51,10 @@ pub(super) fn operation(request: &Request<Bytes>) -> Result<OperationName, Error
 pub(super) fn read<'b, T: Deserialize<'b>>(body: &'b [u8]) -> Result<T, Error> {
     // An empty body is an input without members.
     let body: &[u8] = if body.is_empty() { b"{}" } else { body };
+    if has_too_many_values(body) {
+        let why = format!("A request can have at most {MAX_VALUES} values.");
+        return Err(Error::new(ErrorCode::Serialization, why));
+    }
     serde_json::from_slice(body)
         .map(|Structure(input)| input)
         .map_err(|error| {

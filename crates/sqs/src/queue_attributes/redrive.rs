@@ -8,6 +8,7 @@ use zonemq_queue::queues::attributes::{RedriveAllowPolicy, RedrivePolicy};
 use crate::arn::{arn_of, queue_of_arn};
 use crate::caller::Caller;
 use crate::error::Error;
+use crate::json_size;
 use crate::limits;
 
 #[derive(Deserialize)]
@@ -52,8 +53,8 @@ pub(super) fn read_policy(
             "Redrive policy does not contain mandatory attribute: {name}."
         ))
     };
-    let policy = serde_json::from_str::<PolicyInput>(text)
-        .map_err(|_| invalid("Redrive policy is not a valid JSON map."))?;
+    let policy = json_size::parse::<PolicyInput>(text.as_bytes())
+        .ok_or_else(|| invalid("Redrive policy is not a valid JSON map."))?;
     let target = policy
         .dead_letter_target_arn
         .ok_or_else(|| missing("deadLetterTargetArn"))?;
@@ -95,7 +96,7 @@ pub(super) fn read_policy(
 
 /// The short form in which AWS repeats a policy that the dead-letter queue does not permit.
 pub(super) fn in_short(policy: &str) -> String {
-    let Ok(policy) = serde_json::from_str::<PolicyInput>(policy) else {
+    let Some(policy) = json_size::parse::<PolicyInput>(policy.as_bytes()) else {
         return policy.to_owned();
     };
     let text = |value: Option<Value>| match value {
@@ -118,7 +119,7 @@ pub(super) fn write_policy(policy: &RedrivePolicy) -> String {
 
 pub(super) fn read_allow_policy(text: &str) -> Result<RedriveAllowPolicy, Error> {
     let invalid = |reason: &str| Error::invalid_value(text, "RedriveAllowPolicy", reason);
-    let policy = serde_json::from_str::<AllowPolicy>(text).map_err(|_| {
+    let policy = json_size::parse::<AllowPolicy>(text.as_bytes()).ok_or_else(|| {
         invalid("Amazon SQS can't create the redrive allow policy, because it is in an unsupported format.")
     })?;
     let arns = &policy.source_queue_arns;

@@ -8,6 +8,7 @@
 use serde_json::Value;
 
 use super::{QueueAttribute, QueueAttributesInput};
+use crate::json_size;
 
 /// The attributes that were removed from a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,7 +41,7 @@ pub(crate) fn remove_properties(attributes: &mut QueueAttributesInput<'_>, name:
             }
             // Any text is a valid key id, and a policy is no property of a queue.
             Some(QueueAttribute::KmsMasterKeyId | QueueAttribute::Policy) => false,
-            Some(_) => serde_json::from_str(value).is_ok_and(|it| is_unresolved(&it)),
+            Some(_) => json_size::parse(value.as_bytes()).is_some_and(|it| is_unresolved(&it)),
         };
         if is_lost {
             ignored = Ignored::Properties;

@@ -35,7 +35,7 @@ pub(super) fn action(parameters: &[u8]) -> Result<Option<Cow<'_, str>>, Error> {
 /// Reads the parameters whose first segment is `known`. Others, such as `Version` and signatures, are decoded as
 /// well, then dropped.
 pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<Node, Error> {
-    let mut root = Node::default();
+    let (mut root, mut segments) = (Node::default(), 0);
     for (number, (name, value)) in pairs(parameters).enumerate() {
         if number == MAX_PARAMETERS {
             return Err(malformed(format!(
@@ -48,6 +48,13 @@ pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<No
         let name = decode(name)?;
         let value = decode(value)?;
         if known(name.split('.').next().unwrap_or_default()) {
+            // Each segment can become a node of the tree.
+            segments += name.split('.').count();
+            if segments > MAX_PARAMETERS {
+                return Err(malformed(format!(
+                    "The names of the parameters can have at most {MAX_PARAMETERS} parts in all."
+                )));
+            }
             root.insert(&name, value.into_owned())?;
         }
     }
@@ -180,5 +187,7 @@ mod tests {
         let many = "A&".repeat(MAX_PARAMETERS + 1);
         assert!(read(many.as_bytes(), |_| false).is_err());
         assert!(read(&many.as_bytes()[2..], |_| false).is_ok());
+        let branches: Vec<_> = (0..2_000).map(|it| format!("A.{it}.b.c.d.e")).collect();
+        assert!(read(branches.join("&").as_bytes(), |_| true).is_err());
     }
 }
