@@ -134,3 +134,81 @@ def test_no_node_dies_of_a_backlog_large_bodies_a_backup_a_copy_or_a_restart(mac
     backlog.purge()
     eventually(lambda: answer(backlog.send, "new", "group"), "200")
     assert cluster.ended() == []
+
+
+@pytest.fixture
+def small_node(machines):
+    cluster = machines(1, groups=0, request_timeout="30s")
+    cluster.prefix = ("prlimit", "--core=0", f"--data={170 << 20}")
+    cluster.begin()
+    return cluster
+
+
+def at_once(cluster, count, path, body=None, headers=None):
+    """The statuses and bodies of the responses to several equal requests."""
+
+    def ask(_):
+        connection = http.client.HTTPConnection(cluster.address(1), timeout=300)
+        with contextlib.closing(connection):
+            connection.request("POST" if body else "GET", path, body, headers or {})
+            response = connection.getresponse()
+            return response.status, response.read()
+
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        return list(pool.map(ask, range(count)))
+
+
+def test_no_node_dies_of_views_of_many_messages_queues_and_subscriptions(small_node):
+    queue = Queue(small_node, "orders")
+    entries = [{"Id": str(at), "MessageBody": '"' * 400} for at in range(10)]
+    with contextlib.closing(Caller(queue, 1)) as caller:
+        for _ in range(1_000):
+            caller.call("SendMessageBatch", Entries=entries)
+    for accept in "text/xml", "application/json":
+        path = f"/_aws/sqs/messages?QueueUrl={queue.url}"
+        for _, body in at_once(small_node, 8, path, headers={"Accept": accept}):
+            assert body.count(b"SQS/BACKDOOR/ACCESS") == 10_000
+
+    sns = small_node.client(service="sns")
+
+    def subscribe(number):
+        topic = sns.create_topic(Name=f"topic{number}")["TopicArn"]
+        for other in range(500):
+            sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"{queue.arn}{other}")
+
+    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+        list(pool.map(subscribe, range(20)))
+    for path in "/admin/events", "/admin/topics":
+        for _, body in at_once(small_node, 8, path):
+            assert body.count(queue.arn.encode()) >= 10_000
+
+
+def test_no_node_dies_of_requests_with_many_small_values(small_node):
+    queue, objects = Queue(small_node, "orders"), "[" + '{"":0},' * 400_000 + "0]"
+    sns = small_node.client(service="sns")
+    contract = json.dumps({"mode": "enforce", "schema": {"type": "array"}})
+    topic = sns.create_topic(Name="news", Attributes={"Contract": contract})["TopicArn"]
+    entries = json.dumps({"QueueUrl": queue.url, "Entries": [{}] * 1_500_000})
+    branches = "&".join(f"Tag.{it}" + ".a" * 14 for it in range(9_000))
+    for target, body in [
+        ("AmazonSQS.SendMessageBatch", entries),
+        ("GraniteServiceVersion20100801.ListMetrics", objects),
+        (None, f"Action=TagQueue&QueueUrl={queue.url}&{branches}"),
+    ]:
+        in_json = {"X-Amz-Target": target, "Content-Type": "application/x-amz-json-1.0"}
+        headers = in_json if target else {"Content-Type": "application/x-www-form-urlencoded"}
+        assert at_once(small_node, 1, "/", body, headers)[0][0] == 400
+    redrive = {"RedrivePolicy": f'{{"maxReceiveCount":{objects}}}'}
+    subscription = {"TopicArn": topic, "Protocol": "sqs", "Endpoint": queue.arn}
+    for call, fields in [
+        (queue.sqs.set_queue_attributes, {"QueueUrl": queue.url, "Attributes": redrive}),
+        (sns.subscribe, subscription | {"Attributes": redrive}),
+        (sns.subscribe, subscription | {"Attributes": {"DeliveryPolicy": objects}}),
+        (
+            sns.publish,
+            {"TopicArn": topic, "Message": f'{{"a":{objects}}}', "MessageStructure": "json"},
+        ),
+        (sns.publish, {"TopicArn": topic, "Message": objects[:999_993] + "0]"}),
+    ]:
+        assert answer(call, **fields).startswith("400")
+    assert small_node.ended() == []

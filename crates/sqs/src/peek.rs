@@ -15,6 +15,7 @@ use crate::operation_name::OperationName;
 use crate::operations::QueueInput;
 use crate::operations::receive_message::Selection;
 use crate::protocol::Protocol;
+use crate::protocol::query::output::write_value;
 use crate::protocol::query::{self, Format};
 use crate::queue_address::{is_region_open, queue_of};
 use crate::topic_signatures::Signatures;
@@ -78,40 +79,78 @@ impl Peek {
         })
     }
 
-    /// The response with these messages, whose states are in the same order.
+    /// The response with these messages, whose states are in the same order. Its body is written one message at a time,
+    /// because 10,000 messages would take 75 MiB as a tree of values.
     pub fn answer(
         mut self,
         (messages, states): (Vec<Notified>, Vec<MessageState>),
         signatures: Signatures,
         request_id: &str,
-    ) -> Response<Bytes> {
+    ) -> Response<impl Iterator<Item = Bytes> + use<>> {
         self.selection.signatures = signatures;
-        let output = self.selection.complete_notified(messages);
+        // A document with two placeholders has the text before, between and after any greater number of messages.
+        let placeholder = Value::from("PLACEHOLDER");
+        let output = match messages.len() {
+            0 => json!({}),
+            count => json!({ "Messages": vec![&placeholder; count.min(2)] }),
+        };
+        self.document(&output, request_id).map(|document| {
+            let document = String::from_utf8_lossy(&document);
+            let element = self.element(&placeholder);
+            let mut around: Vec<String> = document.split(&element).map(str::to_owned).collect();
+            let end = around.pop();
+            let numbered = messages.into_iter().zip(states).enumerate();
+            let written = numbered.map(move |(number, (message, state))| {
+                let message = self.message(message, state);
+                around[number.min(1)].clone() + &self.element(&message)
+            });
+            written.chain(end).map(Bytes::from)
+        })
+    }
+
+    fn message(&mut self, message: Notified, state: MessageState) -> Value {
+        let output = self.selection.complete_notified(vec![message]);
         // The output has its own way to write text, which only this writer knows.
-        let written = Protocol::Json.success(OperationName::ReceiveMessage, &output, 0, request_id);
+        let written = Protocol::Json.success(OperationName::ReceiveMessage, &output, 0, "");
         let mut output: Value = serde_json::from_slice(written.body()).unwrap_or_default();
-        let messages = output.get_mut("Messages").and_then(Value::as_array_mut);
-        for (message, state) in messages.into_iter().flatten().zip(states) {
-            message["ReceiptHandle"] = RECEIPT_HANDLE.into();
-            let attributes = &mut message["Attributes"];
-            if attributes["ApproximateReceiveCount"] == "0" {
-                attributes["ApproximateFirstReceiveTimestamp"] = "0".into();
-            }
-            if self.shows_in_flight {
-                let is_in_flight = matches!(state, MessageState::InFlightUntil(_));
-                attributes["IsVisible"] = (!is_in_flight).to_string().into();
-            }
-            if self.shows_delayed {
-                let is_delayed = matches!(state, MessageState::DelayedUntil(_));
-                attributes["IsDelayed"] = is_delayed.to_string().into();
+        let message = output.pointer_mut("/Messages/0").map(Value::take);
+        let mut message = message.unwrap_or_default();
+        message["ReceiptHandle"] = RECEIPT_HANDLE.into();
+        let attributes = &mut message["Attributes"];
+        if attributes["ApproximateReceiveCount"] == "0" {
+            attributes["ApproximateFirstReceiveTimestamp"] = "0".into();
+        }
+        if self.shows_in_flight {
+            let is_in_flight = matches!(state, MessageState::InFlightUntil(_));
+            attributes["IsVisible"] = (!is_in_flight).to_string().into();
+        }
+        if self.shows_delayed {
+            let is_delayed = matches!(state, MessageState::DelayedUntil(_));
+            attributes["IsDelayed"] = is_delayed.to_string().into();
+        }
+        message
+    }
+
+    /// The text that a message has in the [document](Self::document).
+    fn element(&self, message: &Value) -> String {
+        match self.protocol {
+            Protocol::Json => message.to_string(),
+            Protocol::Query(Format::Json) => as_elements(message).to_string(),
+            Protocol::Query(Format::Xml) => {
+                let mut xml = String::new();
+                write_value(&mut xml, OperationName::ReceiveMessage, "Message", message);
+                xml
             }
         }
+    }
+
+    fn document(&self, output: &Value, request_id: &str) -> Response<Bytes> {
         let protocol = self.protocol;
         if protocol != Protocol::Query(Format::Json) {
-            return protocol.success(OperationName::ReceiveMessage, &output, 0, request_id);
+            return protocol.success(OperationName::ReceiveMessage, output, 0, request_id);
         }
         let document = json!({ "ReceiveMessageResponse": {
-            "ReceiveMessageResult": as_elements(&output),
+            "ReceiveMessageResult": as_elements(output),
             "ResponseMetadata": { "RequestId": request_id },
         }});
         protocol.respond(StatusCode::OK, document.to_string().into(), request_id)

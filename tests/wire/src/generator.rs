@@ -132,6 +132,12 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        // On the wire, a `RawValue` is the same as a `Value`.
+        if name.ends_with("::RawValue")
+            && let Some(value) = self.given::<Value>()
+        {
+            return value.deserialize_newtype_struct(name, visitor);
+        }
         self.deserialize_tuple_struct(name, 1, visitor)
     }
 

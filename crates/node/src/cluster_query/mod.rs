@@ -3,6 +3,7 @@
 pub(crate) mod group_queries;
 pub(crate) mod history_exchange;
 pub(crate) mod inspection;
+pub(crate) mod large_views;
 pub(crate) mod left_out;
 pub(crate) mod names;
 pub(crate) mod peer;

@@ -7,19 +7,20 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::inspect::MessageState;
 
 use super::group_queries::GroupQuery;
+use super::large_views::bytes_in_view;
 use super::queue_query::PreviewQuery;
 use crate::leader::service::LeaderService;
 use crate::routing::router::Router;
 
 const MAX_MESSAGES: usize = 10_000;
-/// The preview of one replica ends once its content reaches this size, since its JSON must fit into one frame between
+/// A preview ends once its content reaches this size, since its JSON must fit into one frame between
 /// nodes.
 const MAX_BYTES: usize = 5 << 20;
 
 /// Messages and their states, in the same order.
 pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
-/// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`] from each partition. Each replica first
+/// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`]. Each replica first
 /// catches up with its leader. `None` if the queue does not exist.
 pub(crate) async fn preview(
     router: &Router,
@@ -35,16 +36,25 @@ pub(crate) async fn preview(
         if let Some((messages, states)) =
             asked.await.map_err(|unanswered| unanswered.to_string())??
         {
-            all.get_or_insert_default()
-                .extend(messages.into_iter().zip(states));
+            let all = all.get_or_insert_default();
+            all.extend(messages.into_iter().zip(states));
+            if partitions.len() > 1 {
+                keep_oldest(all);
+            }
         }
     }
-    Ok(all.map(|mut all| {
-        if partitions.len() > 1 {
-            all.sort_by_key(|(it, _)| it.message.sent_at);
-        }
-        all.into_iter().take(MAX_MESSAGES).unzip()
-    }))
+    Ok(all.map(|all| all.into_iter().unzip()))
+}
+
+fn keep_oldest(messages: &mut Vec<(Notified, MessageState)>) {
+    messages.sort_by_key(|(it, _)| it.message.sent_at);
+    messages.truncate(MAX_MESSAGES);
+    let mut bytes = 0;
+    messages.retain(|(it, _)| {
+        let has_room = bytes < MAX_BYTES;
+        bytes += bytes_in_view(&it.message.content);
+        has_room
+    });
 }
 
 /// Like [`preview`], for one replica on this node.
@@ -83,7 +93,7 @@ pub(crate) async fn preview_in(
         let content = replica.content_of(message.content).await;
         let content =
             content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
-        bytes += content.size_bytes();
+        bytes += bytes_in_view(&content);
         let message = message.with_content(content);
         messages.push(Notified {
             message,

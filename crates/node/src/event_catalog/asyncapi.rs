@@ -1,7 +1,11 @@
 //! An AsyncAPI document of the cluster: topics and queues, subscriptions with filters, dead-letter queues, and
 //! message schemas.
 
-use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::{Subscriber, TopicDetails};
@@ -9,6 +13,8 @@ use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 use zonemq_sns::without_password;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
+
+use crate::cluster_query::large_views::as_text;
 
 /// The versions of the AsyncAPI specification and of its bindings for SNS and SQS.
 const ASYNC_API: &str = "3.0.0";
@@ -25,36 +31,51 @@ pub(super) struct System<'s> {
     pub(super) queues: &'s [(QueueKey, QueueDescription)],
 }
 
-pub(super) fn document(system: &System<'_>) -> Value {
-    let mut channels = Map::new();
-    let mut operations = Map::new();
-    let mut messages = Map::new();
+type ById = BTreeMap<String, Box<RawValue>>;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Document {
+    asyncapi: &'static str,
+    info: Value,
+    default_content_type: &'static str,
+    servers: Value,
+    channels: ById,
+    operations: ById,
+    components: BTreeMap<&'static str, ById>,
+}
+
+pub(super) fn document(system: &System<'_>) -> Document {
+    let (mut channels, mut operations, mut messages) = (ById::new(), ById::new(), ById::new());
     for topic in system.topics {
         let id = id_of_topic(&topic.key);
-        channels.insert(id.clone(), channel_of_topic(topic, &id));
-        messages.insert(id.clone(), message(topic));
+        channels.insert(id.clone(), as_text(&channel_of_topic(topic, &id)));
+        messages.insert(id.clone(), as_text(&message(topic)));
         for subscriber in topic.subscribers.iter().filter(|it| it.is_confirmed()) {
-            let operation = operation(subscriber, &id);
+            let operation = as_text(&operation(subscriber, &id));
             operations.insert(format!("{}.from.{id}", id_of(subscriber)), operation);
         }
     }
     for (queue, description) in system.queues {
-        channels.insert(id_of_queue(queue), channel_of_queue(queue, description));
+        channels.insert(
+            id_of_queue(queue),
+            as_text(&channel_of_queue(queue, description)),
+        );
     }
     let server = |protocol| json!({"host": system.api, "protocol": protocol});
-    json!({
-        "asyncapi": ASYNC_API,
-        "info": {
+    Document {
+        asyncapi: ASYNC_API,
+        info: json!({
             "title": format!("Topics and queues of {}", system.cluster),
             "version": system.release,
             "description": "Generated from the state of the cluster, which does not know the publishers of a topic.",
-        },
-        "defaultContentType": "application/json",
-        "servers": {"sns": server("sns"), "sqs": server("sqs")},
-        "channels": channels,
-        "operations": operations,
-        "components": {"messages": messages},
-    })
+        }),
+        default_content_type: "application/json",
+        servers: json!({"sns": server("sns"), "sqs": server("sqs")}),
+        channels,
+        operations,
+        components: [("messages", messages)].into(),
+    }
 }
 
 fn id_of_topic(key: &TopicKey) -> String {

@@ -104,7 +104,16 @@ async fn add_events(
     trace: &mut CorrelationTrace,
 ) -> Result<(), String> {
     let is_wanted = |_, content: &mut Content| {
-        node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content)
+        let is_found =
+            node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content);
+        if is_found {
+            // The search keeps what it finds, and the trace needs only the event's metadata.
+            content.body = serde_json::to_vec(&cloud_event(content))
+                .unwrap_or_default()
+                .into();
+            content.attributes.clear();
+        }
+        is_found
     };
     let past = group
         .search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted)

@@ -4,17 +4,18 @@ use std::future::ready;
 use std::sync::Arc;
 
 use axum::extract::State;
+use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use serde_json::Value;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::TopicDetails;
 
-use super::asyncapi::{System, document};
+use super::asyncapi::{Document, System, document};
 use super::context::CatalogContext;
 use super::{correlation, topics};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
+use crate::cluster_query::large_views::in_turn;
 use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 
@@ -27,14 +28,18 @@ pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
         .route(EVENTS, get(events))
         .route(RECIPIENTS, post(topics::recipients))
         .route(CORRELATION, get(correlation::trace))
+        .route_layer(from_fn_with_state(node.router.responses.clone(), in_turn))
         .with_state(node.clone())
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
-async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Value>, Refusal> {
+async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Document>, Refusal> {
     let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
-    let (mut topics, mut queues) = (topics.concat(), queues.concat());
+    let (mut topics, mut queues) = (
+        Vec::from_iter(topics.into_iter().flatten()),
+        Vec::from_iter(queues.into_iter().flatten()),
+    );
     topics.sort_by(|one, other| one.key.cmp(&other.key));
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let config = &node.config;

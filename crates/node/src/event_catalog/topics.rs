@@ -8,7 +8,8 @@ use axum::Json;
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
+use serde_json::value::RawValue;
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::message::{AttributeContent, AttributeValue, Content};
 use zonemq_queue::queues::attributes::Tags;
@@ -21,6 +22,7 @@ use zonemq_sqs::shared::arn_of_topic;
 
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::GroupQuery;
+use crate::cluster_query::large_views::as_text;
 use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::TopicViolations;
@@ -33,7 +35,7 @@ const MAX_TOPICS: usize = 500;
 #[derive(Debug, Serialize)]
 #[expect(clippy::struct_field_names, reason = "the names are part of the API")]
 pub(crate) struct Topics {
-    topics: Vec<Value>,
+    topics: Vec<Box<RawValue>>,
     /// Whether the list was cut off after [`MAX_TOPICS`].
     more_topics: bool,
     /// Why the topics of some groups are missing.
@@ -138,11 +140,11 @@ impl SubscriberInfo {
 
 /// The first topics of some groups, as JSON. Each group gives up to one more than [`MAX_TOPICS`], to show that there are
 /// more.
-pub(crate) type FirstTopics = Vec<(TopicKey, Value)>;
+pub(crate) type FirstTopics = Vec<(TopicKey, Box<RawValue>)>;
 
 /// Merges the topics from several nodes into a response with the first [`MAX_TOPICS`].
-pub(crate) fn topics_of(parts: &[FirstTopics], incomplete: Option<String>) -> Topics {
-    let mut all = parts.concat();
+pub(crate) fn topics_of(parts: Vec<FirstTopics>, incomplete: Option<String>) -> Topics {
+    let mut all: FirstTopics = parts.into_iter().flatten().collect();
     all.sort_by(|(one, _), (other, _)| one.cmp(other));
     Topics {
         incomplete,
@@ -189,7 +191,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
             subscribers: subscribers.collect(),
             tags: topic.tags,
         };
-        (topic.key, json!(shown))
+        (topic.key, as_text(&shown))
     });
     topics.collect()
 }

@@ -41,9 +41,11 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
             let trace = trace_of(node, message_id(id).ok()?).await;
             serde_json::to_string(&trace).ok()
         }
-        Inspection::Topics => {
-            serde_json::to_string(&topics_of(&[topics_in(&node.groups.with_queues())], None)).ok()
-        }
+        Inspection::Topics => serde_json::to_string(&topics_of(
+            vec![topics_in(&node.groups.with_queues())],
+            None,
+        ))
+        .ok(),
         Inspection::Status => serde_json::to_string(&peer_status(&node.status)).ok(),
         Inspection::Recording { millis, group } => {
             serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()

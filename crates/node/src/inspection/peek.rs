@@ -16,6 +16,7 @@ use super::channel_messages;
 use super::context::InspectionContext;
 use super::shown_message::with_content;
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
+use crate::cluster_query::large_views::bytes_in_view;
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
@@ -173,7 +174,7 @@ pub(crate) async fn peek_in(
             } else {
                 Err("not included: the response has reached its size limit".to_owned())
             };
-            let size = content.as_ref().map_or(0, Content::size_bytes);
+            let size = content.as_ref().map_or(0, bytes_in_view);
             read_bytes += size;
             let is_found = |search: &Search| search.matches(&message, content.as_ref().ok());
             if search.as_ref().is_none_or(is_found) {

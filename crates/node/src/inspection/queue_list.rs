@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::value::RawValue;
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
@@ -15,6 +15,7 @@ use super::dead_letter_sources;
 use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
+use crate::cluster_query::large_views::as_text;
 use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::queue_query::{QueueQuery, Show};
 use crate::leader::service::LeaderService;
@@ -36,7 +37,7 @@ pub(super) struct QueuePage {
     #[serde(flatten)]
     counts: QueueCounts,
     /// Queues that need attention come first, then those with traffic, then others with messages.
-    queues: Vec<Value>,
+    queues: Vec<Box<RawValue>>,
     /// Why the queues of some groups are missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) incomplete: Option<String>,
@@ -57,7 +58,7 @@ struct QueueCounts {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PagePart {
     counts: QueueCounts,
-    queues: Vec<(Rank, QueueKey, Value)>,
+    queues: Vec<(Rank, QueueKey, Box<RawValue>)>,
     /// The groups whose replicas have not applied their logs yet. Their spread queues must be listed by another group.
     #[serde(default)]
     pub(super) starting: Vec<u32>,
@@ -69,6 +70,12 @@ struct ListedQueue {
     report: QueueReport,
     /// The number of visible messages over the last hour, or since the node started.
     curve: Vec<Option<u32>>,
+}
+
+/// The part of a [`ListedQueue`] that decides its place in a merged page.
+#[derive(Deserialize)]
+struct WithCondition {
+    condition: Condition,
 }
 
 fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQueue) -> Ranked {
@@ -188,7 +195,7 @@ fn part_of(
             report: QueueReport::of(replica, &reading, elsewhere),
             curve: replica.queue_history.curves(&reading.key, window).visible,
         };
-        Some((queue.rank, reading.key, json!(listed)))
+        Some((queue.rank, reading.key, as_text(&listed)))
     });
     PagePart {
         queues: queues.collect(),
@@ -230,8 +237,8 @@ pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usi
         queues.extend(part.queues);
     }
     queues.sort_by_cached_key(|(rank, key, listed)| {
-        let is_urgent =
-            Condition::deserialize(&listed["condition"]).is_ok_and(Condition::is_urgent);
+        let listed = serde_json::from_str(listed.get());
+        let is_urgent = listed.is_ok_and(|it: WithCondition| it.condition.is_urgent());
         (*rank, !is_urgent, key.clone())
     });
     let queues = queues.into_iter().skip(offset).take(limit);

@@ -24,7 +24,7 @@ pub(super) async fn topics(
         let parts =
             GroupQuery::Topics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)));
         let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
-        return Ok(Json(topics_of(&parts, incomplete)).into_response());
+        return Ok(Json(topics_of(parts, incomplete)).into_response());
     }
     answer_of_leader(
         &node,

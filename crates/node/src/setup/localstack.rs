@@ -2,6 +2,7 @@
 //!
 //! Shell loops search these documents for text such as `"sqs": "running"`, so the spaces in them matter.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
@@ -9,8 +10,10 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{Path, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Method, Request, StatusCode};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures_util::stream;
 use serde_json::{Value, json};
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::Peek;
@@ -20,6 +23,7 @@ use crate::api::context::ApiContext;
 use crate::api::forwarding::Forwarding;
 use crate::api::handler::request_id;
 use crate::api::queue_lookup;
+use crate::cluster_query::large_views::in_turn;
 use crate::cluster_query::preview::{Preview, preview};
 use crate::cluster_query::queue_query::PreviewQuery;
 use crate::config::setup::{SetupProgress, SetupStage};
@@ -47,10 +51,6 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
         .await
     };
     Router::new()
-        .route("/_localstack/health", get(services))
-        .route("/_localstack/init", get(all_stages))
-        .route("/_localstack/init/ready", get(ready_stage))
-        .with_state((status.clone(), api.clone()))
         .route("/_aws/sqs/messages", get(by_url).post(by_url))
         // Some SDKs add a slash to their endpoint.
         .route("/_aws/sqs/messages/", get(by_url).post(by_url))
@@ -58,7 +58,12 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
             "/_aws/sqs/messages/{region}/{account}/{name}",
             get(by_path).post(by_path),
         )
+        .route_layer(from_fn_with_state(api.router.responses.clone(), in_turn))
         .with_state(api.clone())
+        .route("/_localstack/health", get(services))
+        .route("/_localstack/init", get(all_stages))
+        .route("/_localstack/init/ready", get(ready_stage))
+        .with_state((status.clone(), api.clone()))
 }
 
 /// Maps the path of a health check of the emulators `MiniStack` or floci to the equivalent path of LocalStack.
@@ -167,15 +172,15 @@ async fn messages(
         Ok(peek) => peek,
         Err(failure) => return failure.into_response(&request_id).map(Body::from),
     };
-    let response = match find(&node, &peek).await {
+    match find(&node, &peek).await {
         Ok(Some(found)) => {
             let signatures = node.signer.sign_received(&found.0).await;
-            peek.answer(found, signatures, &request_id)
+            let response = peek.answer(found, signatures, &request_id);
+            response.map(|parts| Body::from_stream(stream::iter(parts.map(Ok::<_, Infallible>))))
         }
-        Ok(None) => peek.queue_does_not_exist(&request_id),
-        Err(why) => return Refusal::unavailable(why).into_response(),
-    };
-    response.map(Body::from)
+        Ok(None) => peek.queue_does_not_exist(&request_id).map(Body::from),
+        Err(why) => Refusal::unavailable(why).into_response(),
+    }
 }
 
 /// Reads the messages of the requested queue, which is looked up as for a real receive. `None` if it does not exist.

@@ -194,7 +194,7 @@ impl Completion {
                 };
                 Ok(Output::SendMessageBatch(completion.complete(results)))
             }
-            Completion::ReceiveMessage(selection) => match carried_out(reply)? {
+            Completion::ReceiveMessage(mut selection) => match carried_out(reply)? {
                 Outcome::Received(messages) => {
                     Ok(Output::ReceiveMessage(selection.complete(messages)))
                 }

@@ -205,7 +205,7 @@ impl Selection {
     }
 
     /// The same for messages that may come from topics.
-    pub(crate) fn complete_notified(self, messages: Vec<Notified>) -> Output {
+    pub(crate) fn complete_notified(&mut self, messages: Vec<Notified>) -> Output {
         let links = Links {
             endpoint: self.endpoint.to_string(),
             certificate_host: self.certificate_host.clone(),
@@ -227,7 +227,7 @@ impl Selection {
         self.shared_sums = Some(sums.collect());
     }
 
-    pub(super) fn complete(mut self, messages: Vec<ReceivedMessage>) -> Output {
+    pub(super) fn complete(&mut self, messages: Vec<ReceivedMessage>) -> Output {
         let sums = if let Some(shared) = self.shared_sums.take() {
             shared.into_iter().map(BodyMd5::compute).collect()
         } else {

@@ -175,7 +175,12 @@ fn write_members(xml: &mut String, operation: OperationName, members: &Map<Strin
 }
 
 /// Writes a value as an XML element. Null is omitted.
-fn write_value(xml: &mut String, operation: OperationName, element: &str, value: &Value) {
+pub(crate) fn write_value(
+    xml: &mut String,
+    operation: OperationName,
+    element: &str,
+    value: &Value,
+) {
     match value {
         Value::Null => {}
         Value::Bool(truth) => write_text(xml, element, if *truth { "true" } else { "false" }),
