@@ -10,7 +10,7 @@ RUN cargo build --release --locked -p zonemq && strip target/release/zonemq && m
 FROM gcr.io/distroless/cc-debian12:nonroot
 COPY --from=build /source/target/release/zonemq /usr/bin/zonemq
 COPY --from=build --chown=65532:65532 /data /data
-ENV ZONEMQ_CLUSTER=zonemq ZONEMQ_ID=1 ZONEMQ_BOOTSTRAP=true ZONEMQ_DATA=/data \
+ENV ZONEMQ_IMAGE=zonemq ZONEMQ_CLUSTER=zonemq ZONEMQ_ID=1 ZONEMQ_BOOTSTRAP=true ZONEMQ_DATA=/data \
     ZONEMQ_MEMBERS=1=a@localhost:9324/localhost:9424 ZONEMQ_LISTEN=0.0.0.0:9324
 EXPOSE 9324
 VOLUME /data

@@ -337,6 +337,7 @@ def image(release: Release, simulator: Product | None = None) -> tuple[str, byte
     packed = tar(layer, compressed=False)
     # `zonemq container` knows them.
     settings = {
+        "ZONEMQ_IMAGE": "zonemq",
         "ZONEMQ_CLUSTER": "zonemq",
         "ZONEMQ_ID": "1",
         "ZONEMQ_MEMBERS": "1=a@localhost:9324/localhost:9424",

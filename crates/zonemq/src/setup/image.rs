@@ -7,14 +7,17 @@ use crate::setup::SetupArgs;
 use crate::terminal::output::print_error;
 
 /// The settings of the image itself, which `packaging/package.py` and `packaging/Dockerfile` write.
-pub(crate) const SETTINGS: [(&str, &str); 6] = [
+pub(crate) const SETTINGS: [(&str, &str); 7] = [
     ("ZONEMQ_BOOTSTRAP", "true"),
     ("ZONEMQ_CLUSTER", "zonemq"),
     ("ZONEMQ_DATA", "/data"),
     ("ZONEMQ_ID", "1"),
+    (IMAGE, "zonemq"),
     ("ZONEMQ_LISTEN", "0.0.0.0:9324"),
     ("ZONEMQ_MEMBERS", "1=a@localhost:9324/localhost:9424"),
 ];
+/// Names the image. The other settings do not tell, since a service on any machine can have them too.
+const IMAGE: &str = "ZONEMQ_IMAGE";
 /// The user of the image `zonemq`.
 const USER: u32 = 65532;
 /// Only the image `zonemq-localstack` has this file. Its variables do not tell, since the entry point sets them.
@@ -44,8 +47,7 @@ pub(super) fn has_files(folder: &Path) -> bool {
 
 /// Whether this process runs in the image `zonemq`.
 pub(crate) fn is_in_image() -> bool {
-    let is_set = |(name, _): &(&str, &str)| std::env::var_os(name).is_some();
-    SETTINGS.iter().all(is_set)
+    std::env::var_os(IMAGE).is_some_and(|it| it == "zonemq")
 }
 
 /// Whether this process runs in the image `zonemq` or `zonemq-localstack`.
@@ -68,7 +70,7 @@ pub(crate) fn advice_on_user(failure: &Failure) -> Option<String> {
 
 /// Whether `packaging/localstack/docker-entrypoint.sh` has started this process.
 pub(crate) fn replaces_localstack() -> bool {
-    std::env::var_os("ZONEMQ_IMAGE").is_some_and(|it| it == "localstack")
+    std::env::var_os(IMAGE).is_some_and(|it| it == "localstack")
 }
 
 /// The file that these properties of Java name for ElasticMQ. Warns of all other properties.

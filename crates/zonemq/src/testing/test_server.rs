@@ -17,16 +17,21 @@ use crate::setup::SetupArgs;
 use crate::setup::{image, other_emulators, services};
 
 const ABOUT_THE_SERVER: &str = "\
-It accepts any access key, and requests from other machines. Queues can be deleted and created again at once. Everything
-is in a temporary folder, which is removed at the end.";
+It accepts any access key. Queues can be deleted and created again at once. Everything is in a temporary folder, which is
+removed at the end.";
 
 #[derive(Args, Debug)]
 #[command(after_help = ABOUT_THE_SERVER)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(crate) struct TestArgs {
     /// Port for clients. 0 selects a free one
     #[arg(long, default_value_t = 9324)]
     port: u16,
-    /// Accept requests from this machine only
+    /// Let other machines and containers connect, as in zonemq's images. They can use all queues, and those in private
+    /// networks can reset the server
+    #[arg(long, conflicts_with = "local")]
+    listen: bool,
+    /// Accept requests from this machine only, even in zonemq's images
     #[arg(long)]
     local: bool,
     #[command(flatten)]
@@ -61,6 +66,12 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     if args.chaos.is_some() && service.auth == Some(Auth::On) {
         return Err(Failure::Usage(FaultError::ChaosNotAllowed.to_string()));
     }
+    let is_open = args.listen || (image::is_in_any_image() && !args.local);
+    if args.other_services.other_services_from_anywhere && !is_open && !args.local {
+        return Err(Failure::usage(
+            "--other-services-from-anywhere needs --listen, without which no other machine can connect",
+        ));
+    }
     image::warn_of_persistence(
         "`zonemq test` keeps nothing. `zonemq up` does, and so does the image `zonemq` without a command",
     );
@@ -68,7 +79,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     if image::is_in_any_image() {
         other_emulators::warn_of_ignored(args.port, &service, setup.init_scripts.as_deref());
         // Callers from these networks are operators of this server.
-        if !args.local {
+        if is_open {
             service.topics.default_to_private_networks();
         }
     }
@@ -100,10 +111,10 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         kms_keys: args.kms_keys,
         other_services,
         chaos: args.chaos,
-        audience: if args.local {
-            Audience::LocalTests
-        } else {
+        audience: if is_open {
             Audience::Tests
+        } else {
+            Audience::LocalTests
         },
         service,
     })
