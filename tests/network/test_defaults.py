@@ -10,7 +10,7 @@ import urllib.request
 import pytest
 
 import hosts
-from conftest import API
+from conftest import API, ROUTER
 
 PROGRAM = os.environ["ZONEMQ_BIN"]
 IMAGE = {"ZONEMQ_IMAGE": "zonemq"}
@@ -107,3 +107,20 @@ def test_a_test_server_admits_other_machines_only_in_an_image_or_on_request(
     with machine.serving("test", *options, env=env):
         assert ask(LIST)[0] == expected
         assert ask("/admin/reset", method="POST")[0] == expected
+
+
+@pytest.mark.parametrize("port", [API, ROUTER])
+def test_a_browser_needs_a_trusted_host_name_if_signatures_are_off(machine, port):
+    options = ["--listen", "--auth=off", "--zones=a", "--host-name=queues.example"]
+    with machine.serving("up", "--data=data", *options, at=f"127.0.0.1:{ROUTER}"):
+        for name, expected in [("site.example", 403), ("queues.example", 200)]:
+            host = {"Host": f"{name}:{port}"}
+            page = host | {"User-Agent": "Mozilla/5.0", "Accept-Language": "en"}
+            for path, method, headers in [
+                (LIST, "GET", page),
+                ("/metrics", "GET", page),
+                (LIST, "POST", page | {"Origin": f"http://{name}:{port}"}),
+            ]:
+                status, text = ask(path, port, headers, method)
+                assert (status, "--host-name" in text) == (expected, expected == 403), text
+            assert ask(LIST, port, host)[0] == 200

@@ -97,6 +97,11 @@ impl Endpoints {
                     .await
                     .map(Either::Right);
             }
+            if let Err(error) = self.node.origin_check.check_browser(&request)
+                && !self.node.authenticator.requires_signatures()
+            {
+                return forbidden(&error);
+            }
             if is_browser_at_root(&request) {
                 return Redirect::to("/console").into_response().map(Either::Right);
             }

@@ -105,6 +105,7 @@ impl<'a> Forwarding<'a> {
         if let Err(error) = self
             .origin_check
             .check(request.uri(), &with_origin_of_page(&head))
+            .and_then(|()| self.origin_check.check_browser(&head))
         {
             return refused(error.to_string());
         }

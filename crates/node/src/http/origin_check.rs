@@ -3,15 +3,17 @@
 //! A browser lets any web page send forms and follow links to any address, including this machine. It reports the page's
 //! origin in the headers `Origin` and `Sec-Fetch-Site`, which no page can change, so foreign origins can be rejected. A
 //! site may also resolve its own name to this machine, so that the browser treats both as one site (DNS rebinding). The
-//! `Host` header then still has the site's name, so a node on a loopback address rejects host names that it does not trust.
+//! `Host` header then still has the site's name, so a browser must use a host name that the node trusts. On a loopback
+//! address, every client must.
 
 use std::net::IpAddr;
 
 use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, USER_AGENT};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderName, Uri};
+use axum::http::{HeaderMap, HeaderName, Method, Request, Uri};
 
 use zonemq_policy::Subnet;
+use zonemq_world::Host;
 
 use crate::config::NodeConfig;
 
@@ -27,12 +29,16 @@ const PRIVATE_DOMAINS: [&str; 6] = [
 ];
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
+const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 
 /// Checks which web pages may call the node.
 #[derive(Clone, Debug)]
 pub(crate) struct OriginCheck {
     /// Additional host names of the node (`--host-name`). Web pages from these hosts may call the node.
     host_names: Vec<String>,
+    /// The hosts of the node's address in the member list and of `--public-url`, at which browsers may call it too.
+    announced_names: Vec<String>,
     /// Whether the node listens on a loopback address. Only then does [`Self::check_host`] reject untrusted host names.
     is_loopback_only: bool,
     /// Networks with operator access, besides this machine.
@@ -50,6 +56,11 @@ pub(crate) enum OriginError {
     )]
     Host(String),
     #[error(
+        "{0} may be the name of another web site, so browsers cannot use it. If it is a name of this cluster, start the \
+         nodes with --host-name {0}"
+    )]
+    BrowserHost(String),
+    #[error(
         "requests from web pages of other sites are rejected. If the page is yours, start the node with --host-name \
          and the host of the page, or open the page at http://localhost"
     )]
@@ -63,8 +74,15 @@ pub(crate) enum OriginError {
 
 impl OriginCheck {
     pub(crate) fn new(config: &NodeConfig) -> OriginCheck {
+        let own = config.own().and_then(|it| match &it.api.host {
+            Host::Name(name) => Some(name.clone()),
+            Host::Ip(_) => None,
+        });
+        let public = config.public_url.as_ref();
+        let public = public.and_then(|url| Some(url.parse::<Uri>().ok()?.host()?.to_owned()));
         OriginCheck {
             host_names: config.host_names.clone(),
+            announced_names: own.into_iter().chain(public).collect(),
             is_loopback_only: config.api.ip().is_loopback(),
             admin_from: config.admin_from.clone(),
         }
@@ -74,6 +92,7 @@ impl OriginCheck {
     pub(crate) fn of_router(address: IpAddr, host_names: Vec<String>) -> OriginCheck {
         OriginCheck {
             host_names,
+            announced_names: Vec::new(),
             is_loopback_only: address.is_loopback(),
             admin_from: Vec::new(),
         }
@@ -109,6 +128,29 @@ impl OriginCheck {
             return Err(OriginError::Host(host_of(host).to_owned()));
         }
         Ok(host)
+    }
+
+    /// Rejects a browser's request for a host that may belong to another site, whose page could read the response.
+    pub(crate) fn check_browser<B>(&self, request: &Request<B>) -> Result<(), OriginError> {
+        let headers = request.headers();
+        if !is_of_browser(request.method(), headers) {
+            return Ok(());
+        }
+        let is_announced = |name: &str| {
+            let mut names = self.announced_names.iter();
+            names.any(|it| it.eq_ignore_ascii_case(name))
+        };
+        // A proxy may have moved the name that the browser has used to another header.
+        let hosts = headers.get_all(HOST).iter();
+        let hosts = hosts.chain(headers.get_all(X_FORWARDED_HOST));
+        let foreign = hosts
+            .flat_map(|hosts| hosts.to_str().unwrap_or_default().split(','))
+            .map(str::trim)
+            .chain(request.uri().authority().map(Authority::as_str))
+            .find(|host| !self.is_trusted(host) && !is_announced(host_of(host)));
+        foreign.map_or(Ok(()), |host| {
+            Err(OriginError::BrowserHost(host_of(host).to_owned()))
+        })
     }
 
     /// Rejects requests from pages of other sites. Such a page shows in `Origin` or `Sec-Fetch-Site`, which clients other
@@ -148,13 +190,29 @@ impl OriginCheck {
     }
 }
 
+/// Whether a web page may have caused a request.
+///
+/// A page's GET to its own site has no `Origin`, and over plain HTTP no `Sec-Fetch-Site`. Some browsers also let a page
+/// replace `User-Agent`. What remains is `Accept-Language`, which a page can change, but not remove. `fetch` of Node.js
+/// sends it too, but with `Sec-Fetch-Mode` alone, which a page cannot set.
+fn is_of_browser(method: &Method, headers: &HeaderMap) -> bool {
+    let has = |name| headers.contains_key(name);
+    let may_lack_origin = || method.is_safe() || names_mozilla(headers);
+    has(ORIGIN)
+        || has(SEC_FETCH_SITE)
+        || (has(ACCEPT_LANGUAGE) && !has(SEC_FETCH_MODE) && may_lack_origin())
+}
+
+fn names_mozilla(headers: &HeaderMap) -> bool {
+    let agent = headers.get(USER_AGENT);
+    agent.is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"))
+}
+
 /// Rejects a browser's request that does not say which page has caused it. Browsers send such requests for links and
 /// images, over plain HTTP to a host other than localhost. A browser is recognized by `Mozilla/` in `User-Agent` together
 /// with `Accept-Language`, which other clients that call themselves Mozilla, such as PowerShell, do not send.
 pub(crate) fn check_page_is_named(headers: &HeaderMap) -> Result<(), OriginError> {
-    let agent = headers.get(USER_AGENT);
-    let is_browser = agent.is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"))
-        && headers.contains_key(ACCEPT_LANGUAGE);
+    let is_browser = names_mozilla(headers) && headers.contains_key(ACCEPT_LANGUAGE);
     if is_browser && !headers.contains_key(ORIGIN) && !headers.contains_key(SEC_FETCH_SITE) {
         return Err(OriginError::UnknownPage);
     }
@@ -198,6 +256,7 @@ mod tests {
         let api: IpAddr = api.parse().unwrap();
         OriginCheck {
             host_names: vec!["sqs.example.com".to_owned()],
+            announced_names: vec!["n1.example.com".to_owned()],
             is_loopback_only: api.is_loopback(),
             admin_from: vec!["10.0.0.0/8".parse().unwrap()],
         }
@@ -265,6 +324,49 @@ mod tests {
         assert_eq!(check("127.0.0.1", &[]), Ok(()));
         let two = [("host", "localhost"), ("host", "evil.example")];
         assert_eq!(check("10.0.0.1", &two), Err(OriginError::SeveralHosts));
+    }
+
+    #[test]
+    fn browsers_need_a_trusted_host_name_and_other_clients_do_not() {
+        let is_allowed = |method: &str, host: &str, headers: &[(&str, &str)]| {
+            let request = Request::builder().method(method).header(HOST, host);
+            let request = headers
+                .iter()
+                .fold(request, |all, it| all.header(it.0, it.1));
+            let checked = origin_check("0.0.0.0").check_browser(&request.body(()).unwrap());
+            checked.is_ok()
+        };
+        let (mozilla, language) = (("user-agent", "Mozilla/5.0"), ("accept-language", "en"));
+        for (method, headers) in [
+            ("POST", &[("origin", "http://site.example:9324")][..]),
+            ("GET", &[("sec-fetch-site", "same-origin")]),
+            ("GET", &[mozilla, language]),
+            ("GET", &[("user-agent", "Boto3"), ("accept-language", "")]),
+        ] {
+            assert!(
+                !is_allowed(method, "site.example:9324", headers),
+                "{headers:?}"
+            );
+            for host in [
+                "10.0.0.1:9324",
+                "[fd00::1]",
+                "zonemq",
+                "sqs.example.com",
+                "n1.example.com:1",
+            ] {
+                assert!(is_allowed(method, host, headers), "{host} {headers:?}");
+            }
+        }
+        let proxied = [language, ("x-forwarded-host", "localhost, site.example")];
+        assert!(!is_allowed("GET", "127.0.0.1", &proxied));
+        for (client, method, headers) in [
+            ("curl", "GET", &[][..]),
+            ("PowerShell", "GET", &[mozilla]),
+            ("Node.js", "GET", &[language, ("sec-fetch-mode", "cors")]),
+            ("Swift", "POST", &[language]),
+        ] {
+            assert!(is_allowed(method, "site.example", headers), "{client}");
+        }
     }
 
     #[test]

@@ -72,8 +72,8 @@ pub(crate) struct ServiceArgs {
     #[arg(help_heading = SQS, long, value_name = "ON|OFF", env = "ZONEMQ_HINTS")]
     #[serde(skip)]
     pub(crate) hints: Option<Switch>,
-    /// Additional host name by which clients call the nodes. Nodes that listen on this machine only, and web pages of
-    /// that host, need it
+    /// Additional host name by which clients call the nodes. Nodes that listen on this machine only need it, and so do
+    /// browsers if signatures are not required. Web pages of that host can call the nodes
     #[arg(
         help_heading = NETWORK,
         long = "host-name",
