@@ -10,6 +10,8 @@ x-node: &node
 x-settings: &settings
   # The network of these containers is private, so the nodes need no key. For several machines, see docs/operate.md.
   ZONEMQ_CLUSTER_KEY: none
+  # Clients need not sign, because the ports are published only on this machine.
+  ZONEMQ_AUTH: "off"
   # Without this, each node would plan with all memory of the machine. It is enough for five million waiting messages.
   ZONEMQ_MEMORY_BUDGET: 2GiB
   # Taken from the shell, if it is set there. Callers from these networks can use the console: see docs/containers.md.

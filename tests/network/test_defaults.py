@@ -124,3 +124,68 @@ def test_a_browser_needs_a_trusted_host_name_if_signatures_are_off(machine, port
                 status, text = ask(path, port, headers, method)
                 assert (status, "--host-name" in text) == (expected, expected == 403), text
             assert ask(LIST, port, host)[0] == 200
+
+
+NODE = ["node", "--cluster=c", "--id=1", "--bootstrap", "--data=data"]
+NODE.append(f"--member=1=a@127.0.0.1:{API}/127.0.0.1:9424")
+EVERYWHERE, KEY = f"--listen=0.0.0.0:{API}", "--cluster-key=key"
+
+
+def create_queue(machine, *options):
+    endpoint = f"--endpoint=http://127.0.0.1:{API}"
+    code, output = machine.run(PROGRAM, "send", "orders", "shoes", "--create", endpoint, *options)
+    assert code == 0, output
+
+
+@pytest.mark.parametrize(
+    ("words", "env"),
+    [([*NODE, EVERYWHERE], {}), (["node"], SERVICE), (["node", "--cluster-key=none"], SERVICE | IMAGE)],
+)
+def test_a_new_node_without_a_key_does_not_start_on_a_network(machine, words, env):
+    code, output = machine.run(PROGRAM, *words, env=env)
+    assert (code, "--auth off" in output) == (2, True), output
+    assert not (machine.folder / "data").exists()
+    with machine.serving(*words, env=env | {"ZONEMQ_AUTH": "off"}):
+        assert ask(LIST)[0] == 200
+
+
+@pytest.mark.parametrize(("first", "then"), [([], []), ([], [KEY]), ([KEY], [KEY])])
+def test_data_that_began_on_loopback_is_not_served_on_a_network_without_auth(machine, first, then):
+    with machine.serving(*NODE, *first):
+        create_queue(machine)
+    with machine.start(PROGRAM, *NODE, EVERYWHERE, *then) as node:
+        try:
+            deadline = time.monotonic() + 60
+            while node.poll() is None and time.monotonic() < deadline:
+                with contextlib.suppress(ConnectionError):
+                    assert ask(LIST)[0] != 200
+        finally:
+            node.kill()
+        assert (node.wait(), "--auth off" in node.stdout.read()) == (2, True)
+    with machine.serving(*NODE, EVERYWHERE, *then, "--auth=off"):
+        assert "orders" in ask(LIST)[1]
+
+
+def test_a_stored_requirement_of_signatures_holds_from_the_first_request_on_any_address(machine):
+    with machine.serving(*NODE, EVERYWHERE, KEY):
+        create_queue(machine, KEY)
+    for options, env in [([EVERYWHERE], {}), ([EVERYWHERE], IMAGE), ([], {})]:
+        with machine.start(PROGRAM, *NODE, KEY, *options, env=env) as node:
+            try:
+                at_once = ["--retry-connrefused", "--retry", "60", "--retry-delay", "1"]
+                assert machine.curl(f"http://127.0.0.1:{API}{LIST}", *at_once) == 403
+            finally:
+                node.kill()
+
+
+@pytest.mark.parametrize("key", [[], [KEY]])
+def test_a_router_does_not_open_a_node_on_loopback_to_other_machines_without_auth(machine, key):
+    router = ["router", f"--node=127.0.0.1:{API}", f"--listen=0.0.0.0:{ROUTER}", *key]
+    for options, expected in [([], 403), (["--auth=off"], 200)]:
+        with (
+            machine.serving(*NODE, *key, *options),
+            machine.serving(*router, at=f"127.0.0.1:{ROUTER}"),
+        ):
+            status, text = ask(LIST, ROUTER)
+            assert (status, "--auth off" in text) == (expected, expected == 403)
+            assert machine.curl(f"http://127.0.0.1:{ROUTER}{LIST}") == 200

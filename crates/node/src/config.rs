@@ -169,11 +169,21 @@ pub enum Authentication {
     Advise,
     /// Signatures are required. An unsigned request gets only what a policy allows to anonymous callers.
     On,
-    /// Signatures are required if that was recorded when the cluster was created.
-    AsBootstrapped {
-        /// Whether a cluster that is created now requires signatures.
-        asks: bool,
-    },
+    /// Signatures are required if that was recorded when the cluster was created. The value applies if it was not.
+    AsBootstrapped(IfUnrecorded),
+}
+
+/// What a node does if neither its options nor its cluster say whether requests must be signed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfUnrecorded {
+    /// It accepts unsigned requests from whoever reaches it.
+    Serve,
+    /// It accepts unsigned requests, but none that a router passes on for another machine.
+    ServeThisMachine,
+    /// It makes a new cluster require signatures, and stops in any other.
+    RecordOrStop,
+    /// It stops.
+    Stop,
 }
 
 impl Authentication {

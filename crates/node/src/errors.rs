@@ -69,6 +69,17 @@ impl From<HostError> for StartError {
     }
 }
 
+/// Why a node must not run with its settings on the data that it has.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UnsafeSettings {
+    /// Other machines can connect, and nothing says whether they must sign.
+    #[error(
+        "this node listens on a network, and its cluster does not require signatures. Start it with --auth on and a \
+         --cluster-key, or with --auth off if anybody who reaches it may use all queues. The variable is ZONEMQ_AUTH"
+    )]
+    Unauthenticated,
+}
+
 /// Why a running node must stop.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NodeFailure {

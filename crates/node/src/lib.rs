@@ -87,11 +87,11 @@ pub use backup::restore::{Restore, RestoreError};
 pub use cluster_query::names::is_near_match;
 pub use cluster_query::peer::json_request;
 pub use config::{
-    Authentication, BodyEncryption, ClientTls, ClockCommand, Member, NodeConfig, OtherServices,
-    PlainHttp, TopicSignatures,
+    Authentication, BodyEncryption, ClientTls, ClockCommand, IfUnrecorded, Member, NodeConfig,
+    OtherServices, PlainHttp, TopicSignatures,
 };
 pub use data_folder::Stored;
-pub use errors::{NodeFailure, StartError};
+pub use errors::{NodeFailure, StartError, UnsafeSettings};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use folder_marks::FolderMark;
 pub use memory_budget::MemoryBudget;

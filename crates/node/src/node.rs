@@ -26,7 +26,7 @@ use crate::contexts::Contexts;
 use crate::encryption::keyring::Keyring;
 use crate::encryption::message_bodies::Encryption;
 use crate::endpoints::Endpoints;
-use crate::errors::{NodeFailure, StartError};
+use crate::errors::{NodeFailure, StartError, UnsafeSettings};
 use crate::fault_injection::active_faults::remove_expired;
 use crate::file_descriptors::FileDescriptors;
 use crate::folder_marks::FolderMark;
@@ -72,7 +72,7 @@ use crate::statistics::message_counts::MessageCounters;
 use crate::statistics::partition_readings::PartitionReadings;
 use crate::statistics::queue_history::QueueHistory;
 use crate::status::context::StatusContext;
-use crate::status::survey;
+use crate::status::{settings_check, survey};
 use crate::webhooks::workers;
 
 // The crate `admin` predicts the impact of faults without depending on `raft`, so its copies of these timings must match.
@@ -389,6 +389,11 @@ impl Node {
                 (StopReason::Failed(reason), None) => NodeFailure::Disk(reason),
             },
         }
+    }
+
+    /// Resolves if the stored data shows that the node must not run with its settings. It serves no client in that case.
+    pub async fn unsafe_settings(&self) -> UnsafeSettings {
+        settings_check::until_unsafe(&self.status).await
     }
 
     /// Makes `/health` fail, so that load balancers choose other nodes. The node still serves all requests.

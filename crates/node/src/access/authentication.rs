@@ -17,7 +17,6 @@ use zonemq_keys::{AccessKey, ClusterKey, Secret};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
 use zonemq_queue::command::{Command, Outcome};
-use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, Group, LogThrottle};
 use zonemq_signature::{Claim, Refusal, Scope, Signature, Signer, SigningKey};
@@ -26,8 +25,10 @@ use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 use zonemq_world::AnyClock;
 
 use super::console_session::ConsoleSessions;
+use super::local_request::RoutedFromNetwork;
 use super::request_time::Now;
-use crate::config::{Authentication, NodeConfig};
+use super::requirement::Requirement;
+use crate::config::{Authentication, IfUnrecorded, NodeConfig};
 use crate::encryption::keyring::Keyring;
 use crate::routing::router::Router;
 
@@ -51,7 +52,7 @@ pub(crate) struct Denied {
 /// Authenticates requests by the root access keys, one for each cluster key, and by those in the replicated state.
 #[derive(Debug)]
 pub(crate) struct Authenticator {
-    mode: Authentication,
+    pub(crate) requirement: Requirement,
     root: Vec<AccessKey>,
     pub(crate) console: ConsoleSessions,
     /// The URL that clients use and sign, for the case that a proxy changes the `Host` header or the path.
@@ -110,7 +111,10 @@ impl Authenticator {
             console: ConsoleSessions::new(keys),
             public_url: config.public_url.clone(),
             region: config.region.clone(),
-            mode: config.authentication,
+            requirement: Requirement {
+                mode: config.authentication,
+                cluster: cluster.clone(),
+            },
             root: keys.iter().map(ClusterKey::root_key).collect(),
             account: config.account.clone(),
             keyring,
@@ -128,13 +132,7 @@ impl Authenticator {
 
     /// Whether signatures are required. An unsigned request then gets only what a policy allows to anonymous callers.
     pub(crate) fn requires_signatures(&self) -> bool {
-        match self.mode {
-            Authentication::AsBootstrapped { asks } => self.cluster.read(|state: &State| {
-                state.access_keys().requires_signatures() || (asks && state.is_new())
-            }),
-            Authentication::Off | Authentication::Advise => false,
-            Authentication::On => true,
-        }
+        self.requirement.holds()
     }
 
     /// Reads who claims to make this request, and when, from its headers. If signatures are required, a caller that names
@@ -144,29 +142,42 @@ impl Authenticator {
         head: &Request<Bytes>,
         router: &Router,
     ) -> Result<CallerClaim, Denied> {
-        let group = router.groups.cluster();
-        if matches!(self.mode, Authentication::AsBootstrapped { .. })
-            && group.read(State::is_new)
-            && group.status().copy != CopyState::Complete
-        {
-            // A node that has just joined does not know yet whether the cluster requires signatures.
-            catch_up(group).await?;
+        if self.requirement.may_be_unknown() {
+            catch_up(&self.cluster).await?;
         }
-        let checks_signatures = self.mode == Authentication::Advise || self.requires_signatures();
-        if !checks_signatures {
-            return Ok(CallerClaim::Unchecked);
+        if !self.advises() && !self.requires_signatures() {
+            return self.check_routed(head).map(|()| CallerClaim::Unchecked);
         }
         match self.find_caller_claim(head, router, self.now()).await {
-            Ok(CallerClaim::Unsigned(_)) if self.mode == Authentication::Advise => {
+            Ok(CallerClaim::Unsigned(_)) if self.advises() => {
                 self.log_rejection("It is not signed.");
                 Ok(CallerClaim::Unchecked)
             }
-            Err(Denied { why, .. }) if self.mode == Authentication::Advise => {
+            Err(Denied { why, .. }) if self.advises() => {
                 self.log_rejection(&why);
                 Ok(CallerClaim::Unchecked)
             }
             caller_claim => caller_claim,
         }
+    }
+
+    fn advises(&self) -> bool {
+        self.requirement.mode == Authentication::Advise
+    }
+
+    /// Keeps a router on a network from opening a node that needs no signatures only because it listens on loopback.
+    fn check_routed(&self, head: &Request<Bytes>) -> Result<(), Denied> {
+        if self.requirement.mode == Authentication::AsBootstrapped(IfUnrecorded::ServeThisMachine)
+            && head.extensions().get::<RoutedFromNetwork>().is_some()
+        {
+            return Err(Denied {
+                denial: Denial::Access,
+                why: "this cluster serves only its own machine. To let a router pass on requests of other machines, \
+                      start the nodes with --auth on, or with --auth off if anybody may use all queues"
+                    .to_owned(),
+            });
+        }
+        Ok(())
     }
 
     /// Checks the signature once the whole request has arrived.
@@ -182,7 +193,7 @@ impl Authenticator {
                 .console_operator(request, now)
                 .unwrap_or(Identity::Anonymous)),
             CallerClaim::Signed(caller_claim) => match self.check(*caller_claim, request) {
-                checked if self.mode != Authentication::Advise => checked,
+                checked if !self.advises() => checked,
                 checked => {
                     if let Err(Denied { why, .. }) = checked {
                         self.log_rejection(&why);
@@ -201,24 +212,9 @@ impl Authenticator {
         }
     }
 
-    /// Records that a new cluster requires signatures, if this node is configured to ask for that. This must precede the
-    /// cluster's first queue, topic or queue group.
+    /// See [`Requirement::record`].
     pub(crate) async fn record_requirement(&self, router: &Router) -> Result<(), String> {
-        if self.mode != (Authentication::AsBootstrapped { asks: true }) {
-            return Ok(());
-        }
-        let group = router.groups.cluster();
-        if group.read(|state| state.access_keys().requires_signatures() || !state.is_new()) {
-            return Ok(());
-        }
-        if !router.supports_access_keys().await {
-            return Err("some nodes of this new cluster have not registered yet".to_owned());
-        }
-        let require = Command::AccessKey(Box::new(AccessKeyCommand::RequireSignatures));
-        match router.execute(require, None).await {
-            Ok(_) => Ok(()),
-            Err(unavailable) => Err(unavailable.to_string()),
-        }
+        self.requirement.record(router).await
     }
 
     async fn find_caller_claim(

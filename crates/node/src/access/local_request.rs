@@ -25,6 +25,10 @@ const PROXY_HEADERS: [&str; 9] = [
     "fastly-client-ip",
 ];
 
+/// An HTTP extension that marks a request which a router has passed on for a caller on another machine than its own.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoutedFromNetwork;
+
 /// Why a request does not count as local.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotLocal {

@@ -8,3 +8,4 @@ pub(crate) mod local_request;
 pub(crate) mod operator_request;
 pub(crate) mod path_permissions;
 pub(crate) mod request_time;
+pub(crate) mod requirement;

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use zonemq_admin::responses::MissingKey;
 use zonemq_keys::{ClusterKey, MasterKey, Sealer, Secret};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
-use zonemq_raft::Group;
+use zonemq_raft::{Group, GroupStatus};
 use zonemq_world::Random;
 
 /// The label that is authenticated with each wrapped copy of the secrets key.
@@ -74,9 +74,7 @@ impl Keyring {
         let last = last.filter(|it| !self.fingerprints.contains(it));
         // Judge by the state only if it is current: a node that was down during a change of keys finds the wrapped copy for
         // its new key later in the log.
-        let status = self.group.status();
-        let is_current = status.knows_committed && status.applied_index >= status.committed_index;
-        let is_missing = if is_current {
+        let is_missing = if is_current(&self.group.status()) {
             !self.wrapped_keys().is_empty() && (self.has_cluster_key() || last.is_some())
         } else {
             last.is_some()
@@ -196,6 +194,14 @@ impl Keyring {
             ),
         })
     }
+}
+
+/// Whether a replica has applied all that was committed before its node started. A new leader knows that only once an entry
+/// of its own term is committed.
+pub(crate) fn is_current(status: &GroupStatus) -> bool {
+    status.knows_committed
+        && status.committed_term == status.term
+        && status.applied_index >= status.committed_index
 }
 
 /// Whether a cluster key can unwrap any of these copies of the secrets key.

@@ -26,6 +26,7 @@ use zonemq_raft::timing::millis;
 use zonemq_sqs::RouterPort;
 
 use super::leases::RouterGrant;
+use crate::access::local_request::{RoutedFromNetwork, is_this_machine};
 use crate::routing::resumable::Resumable;
 
 const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
@@ -164,6 +165,10 @@ pub(crate) fn restore<B>(
             grant,
             receive,
         });
+    }
+    // This only takes permissions away, so it needs no signature.
+    if caller.is_some_and(|it| !is_this_machine(it.address)) {
+        request.extensions_mut().insert(RoutedFromNetwork);
     }
     if keys.is_empty() {
         return Ok(peer);

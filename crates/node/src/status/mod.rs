@@ -6,4 +6,5 @@ pub(crate) mod latest_diagnosis;
 pub(crate) mod node_status;
 pub(crate) mod queue_groups;
 pub(crate) mod replicas;
+pub(crate) mod settings_check;
 pub(crate) mod survey;

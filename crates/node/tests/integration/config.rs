@@ -56,7 +56,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         request_timeout: Duration::from_secs(10),
         account: ACCOUNT.to_owned(),
         region: REGION.to_owned(),
-        authentication: Authentication::AsBootstrapped { asks: true },
+        authentication: Authentication::AsBootstrapped(zonemq_node::IfUnrecorded::RecordOrStop),
         routers_need_key: true,
         cluster_keys: vec![cluster_key()],
         body_encryption: BodyEncryption::On,

@@ -38,6 +38,11 @@ pub(crate) fn joined_file(folder: &Path) -> PathBuf {
     folder.join("joined.json")
 }
 
+/// The file with the key of a single node that was started without one.
+pub(crate) fn own_key_file(folder: &Path) -> PathBuf {
+    folder.join("node.key")
+}
+
 /// The file that names the cluster key with which the data is encrypted.
 pub(crate) fn key_fingerprint_file(folder: &Path) -> PathBuf {
     folder.join("key-fingerprint")

@@ -89,8 +89,8 @@ pub(crate) struct ServiceArgs {
     #[serde(default)]
     pub(crate) public_url: Option<String>,
     /// Require clients to sign requests with an access key, which `zonemq keys` manages. `advise` accepts all
-    /// requests, and logs missing or invalid signatures [default: on for a new cluster that has a cluster key and
-    /// listens on a network, otherwise off]
+    /// requests, and logs missing or invalid signatures [default: on if the cluster was created on a network and with a
+    /// cluster key. Otherwise off on loopback, and a node on a network needs this option]
     #[arg(help_heading = SECURITY, long, value_name = "OFF|ADVISE|ON", env = "ZONEMQ_AUTH")]
     #[serde(default)]
     pub(crate) auth: Option<Auth>,

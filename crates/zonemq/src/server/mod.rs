@@ -11,7 +11,6 @@ pub(crate) mod router;
 pub(crate) mod threads;
 
 use std::mem::ManuallyDrop;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -25,6 +24,7 @@ use zonemq_node::Build;
 use zonemq_node::ClientTls;
 use zonemq_node::ClockCommand;
 use zonemq_node::Cooldown;
+use zonemq_node::IfUnrecorded;
 use zonemq_node::KmsKeys;
 use zonemq_node::LinkKey;
 use zonemq_node::MemoryBudget;
@@ -37,6 +37,7 @@ use zonemq_node::Recorder;
 use zonemq_node::RulesVersion;
 use zonemq_node::StartError;
 use zonemq_node::TopicSignatures;
+use zonemq_node::UnsafeSettings;
 use zonemq_node::ZoneRisk;
 use zonemq_node::zone_risk;
 use zonemq_node::{ActiveFaults, Marking, Member, Setup};
@@ -49,10 +50,13 @@ use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
 use crate::files::key_file::read_secret;
-use crate::files::node_folder::{last_key, lock_folder, marks, store_folder, test_server_file};
+use crate::files::node_folder::{
+    last_key, lock_folder, marks, own_key_file, store_folder, test_server_file,
+};
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
 use crate::options::{Auth, Switch};
+use crate::setup::image;
 use crate::terminal::read_progress;
 use crate::terminal::stop_signal::{Stop, StopSignal};
 
@@ -94,6 +98,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         kms: args.kms_keys.as_deref().map(read_kms_keys).transpose()?,
     };
     let tls = certificate_files::client_tls(&args, &keys.cluster)?;
+    check_keyless(&args, &me, &keys).map_err(Failure::usage)?;
     let open_files = open_files::raise_limit()?;
     // The lock must be held until the process has ended, not only until its tasks are dropped.
     let _held = ManuallyDrop::new(match held {
@@ -147,6 +152,11 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
                 }
             });
         }
+        refusal = node.unsafe_settings() => {
+            // A leader hands over, so that the other nodes learn what is committed.
+            let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
+            return Err(Failure::usage(refusal));
+        }
         () = stop_requested(&node, &mut stop, args.shutdown_delay) => "signal",
         () = &mut parent_ended => "the parent process ended",
         never = peer_keys::note_fingerprint(&node, &args.data) => match never {},
@@ -169,29 +179,34 @@ async fn stop_requested(node: &Node, stop: &mut StopSignal, delay: Duration) {
     }
 }
 
-/// Whether clients must sign requests. By default they must in a new cluster that other machines can reach.
-fn authentication(args: &NodeArgs, api: SocketAddr, has_key: bool) -> Authentication {
-    let is_reached = !api.ip().is_loopback();
-    let mode = match args.service.auth {
+/// Whether clients must sign requests. Without `--auth`, only the single node of an image serves a network unsigned, since
+/// the user decides with its published ports who reaches it.
+fn authentication(args: &NodeArgs, me: &Member, has_key: bool) -> Authentication {
+    match args.service.auth {
         Some(Auth::On) => Authentication::On,
         Some(Auth::Advise) => Authentication::Advise,
         Some(Auth::Off) => Authentication::Off,
-        None => Authentication::AsBootstrapped {
-            asks: is_reached && has_key,
-        },
-    };
-    if is_reached
-        && !args.is_quiet
-        && matches!(
-            mode,
-            Authentication::Off | Authentication::AsBootstrapped { asks: false }
-        )
-    {
-        warn!(
-            "requests need no signature: anyone who can reach this node has full access; see --auth"
-        );
+        None => Authentication::AsBootstrapped(if api_at(args, me).ip().is_loopback() {
+            IfUnrecorded::ServeThisMachine
+        } else if has_key {
+            IfUnrecorded::RecordOrStop
+        } else if args.cluster_keys.is_empty() && image::is_in_any_image() {
+            IfUnrecorded::Serve
+        } else {
+            IfUnrecorded::Stop
+        }),
     }
-    mode
+}
+
+/// Refuses the start before anything is written, if the node has no key with which its data could prove the settings safe.
+fn check_keyless(args: &NodeArgs, me: &Member, keys: &Keys) -> Result<(), UnsafeSettings> {
+    if !keys.cluster.is_empty() || own_key_file(&args.data).exists() {
+        return Ok(());
+    }
+    if authentication(args, me, false) == Authentication::AsBootstrapped(IfUnrecorded::Stop) {
+        return Err(UnsafeSettings::Unauthenticated);
+    }
+    Ok(())
 }
 
 fn config(
@@ -229,7 +244,7 @@ fn config(
         pid: std::process::id(),
         api: api_at(args, me),
         peers: peers_at(args, me),
-        authentication: authentication(args, api_at(args, me), !keys.cluster.is_empty()),
+        authentication: authentication(args, me, !keys.cluster.is_empty()),
         body_encryption: if peer_keys::may_be_missing(&keys.links) {
             BodyEncryption::Off
         } else {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use tracing::{info, warn};
+use tracing::info;
 use zonemq_keys::ClusterKey;
 use zonemq_node::{LinkKey, Member, Node};
 use zonemq_world::World;
@@ -15,7 +15,7 @@ use zonemq_world::real::{FileSystem, RealWorld};
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::key_file::{NONE, files_in, new_key, read_file};
-use crate::files::node_folder::{last_key, note_key, store_folder};
+use crate::files::node_folder::{last_key, note_key, own_key_file};
 use crate::options::Auth;
 use crate::server::args::{NodeArgs, peers_at};
 
@@ -27,8 +27,7 @@ pub(crate) fn read_all(args: &NodeArgs) -> Result<Vec<LinkKey>, Failure> {
     files.map(|file| read(&file)).collect()
 }
 
-/// Keys for connections to peers. A new cluster on several machines must have a key, or opt out explicitly; an
-/// existing one without a key only logs a warning.
+/// Keys for connections to peers. A cluster on several machines must have a key, or opt out explicitly.
 pub(crate) fn for_links(
     keys: &[LinkKey],
     args: &NodeArgs,
@@ -44,19 +43,13 @@ pub(crate) fn for_links(
         // No other process has this random key, and none needs to connect.
         return Ok(vec![LinkKey::Cluster(new_key())]);
     }
-    if !peers_at(args, me).ip().is_loopback() {
-        if keys.is_empty() && !store_folder(&args.data).exists() {
-            return Err(Failure::usage(
-                "nodes on different machines need a cluster key: create one with `zonemq cluster-key > \
-                 cluster.key`, copy the file to all nodes, and start each with --cluster-key cluster.key. If \
-                 only trusted machines can reach this network, or the nodes of an older cluster have no key \
-                 yet, use --cluster-key none",
-            ));
-        }
-        warn!(
-            "anyone who can reach the peer port of this node can read and change all messages: use the same \
-             --cluster-key on all nodes"
-        );
+    if keys.is_empty() && !peers_at(args, me).ip().is_loopback() {
+        return Err(Failure::usage(
+            "nodes on different machines need a cluster key: create one with `zonemq cluster-key > \
+             cluster.key`, copy the file to all nodes, and start each with --cluster-key cluster.key. If \
+             only trusted machines can reach this network, or the nodes of an older cluster have no key \
+             yet, use --cluster-key none",
+        ));
     }
     Ok(vec![LinkKey::None])
 }
@@ -81,7 +74,7 @@ pub(crate) fn of_itself(
     given: &[ClusterKey],
     members: usize,
 ) -> Result<Option<ClusterKey>, Failure> {
-    let file = folder.join("node.key");
+    let file = own_key_file(folder);
     if file.exists() {
         return read_file(&file).map(Some);
     }

@@ -1,0 +1,10 @@
+//! Checks the settings of a node against its replicated state, as soon as the node has applied enough of its log.
+
+use super::context::StatusContext;
+use crate::errors::UnsafeSettings;
+
+/// Resolves only if the node must stop.
+pub(crate) async fn until_unsafe(node: &StatusContext) -> UnsafeSettings {
+    node.authenticator.requirement.until_missing().await;
+    UnsafeSettings::Unauthenticated
+}
