@@ -95,7 +95,7 @@ async fn admin_paths_require_the_operator_when_auth_is_on() {
                 .flat_map(|at| [Method::GET, Method::POST, Method::DELETE].map(|it| (at, it)))
             {
                 let status = ask(at, method.clone(), path, HeaderMap::new()).await;
-                if who[0] == "everyone" {
+                if ["everyone", "monitoring"].contains(&who[0]) {
                     assert_ne!(status, 403, "{method} {path}");
                 } else {
                     // Status 405 reveals nothing.

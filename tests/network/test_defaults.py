@@ -189,3 +189,38 @@ def test_a_router_does_not_open_a_node_on_loopback_to_other_machines_without_aut
             status, text = ask(LIST, ROUTER)
             assert (status, "--auth off" in text) == (expected, expected == 403)
             assert machine.curl(f"http://127.0.0.1:{ROUTER}{LIST}") == 200
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        (["--auth=on"], 403),
+        (["--auth=on", "--metrics-from=10.0.0.0/24"], 200),
+        (["--auth=on", "--admin-from=10.0.0.0/24"], 200),
+        (["--auth=off"], 200),
+        (["--auth=off", "--metrics-from=10.0.1.0/24"], 403),
+    ],
+)
+def test_metrics_are_closed_to_other_machines_if_clients_must_sign(machine, options, expected):
+    router = ["router", f"--node=127.0.0.1:{API}", f"--listen=0.0.0.0:{ROUTER}", KEY]
+    with (
+        machine.serving(*NODE, EVERYWHERE, KEY, *options),
+        machine.serving(*router, at=f"127.0.0.1:{ROUTER}"),
+    ):
+        for port in (API, ROUTER):
+            status, text = ask("/metrics", port)
+            assert (status, "--metrics-from" in text) == (expected, expected == 403)
+
+
+def test_metrics_are_open_to_the_operator_and_to_the_machine_but_not_to_its_proxy(machine):
+    with machine.serving(*NODE, EVERYWHERE, KEY):
+        for host in ("127.0.0.1", "10.0.0.1"):
+            url = f"http://{host}:{API}/metrics"
+            assert machine.curl(url) == 200
+            assert machine.curl(url, "-H", "X-Forwarded-For: 10.0.0.7") == 403
+            assert machine.curl(url, "-H", "Host: site.example", "-H", "Accept-Language: en") == 403
+        root = [PROGRAM, "keys", "root", f"--cluster-key={machine.folder / 'key'}"]
+        printed = subprocess.check_output(root, text=True)
+        user = ":".join(line.split("=")[1] for line in printed.splitlines())
+        signed = ["--aws-sigv4", "aws:amz:us-east-1:sqs", "--user", user]
+        subprocess.run(["curl", "-sf", "--noproxy", "*", *signed, url], check=True)

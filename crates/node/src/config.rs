@@ -316,7 +316,7 @@ pub struct NodeConfig {
     /// Additional host names of this node. Web pages of these hosts may call it.
     pub host_names: Vec<String>,
     /// Networks that may read `/metrics`, besides the node's own machine and `admin_from`. If empty, every network
-    /// may.
+    /// may, unless signatures are required.
     pub metrics_from: Vec<Subnet>,
     /// Whether empty queues have their own series in `/metrics` even if there are many queues.
     pub metrics_all_queues: bool,

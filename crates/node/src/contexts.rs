@@ -89,6 +89,7 @@ impl Contexts {
         });
         let signer = Arc::new(Signer::new(secrets.clone()));
         let access = Arc::new(AccessContext {
+            world: world.clone(),
             config: config.clone(),
             authenticator: authenticator.clone(),
             origin_check: origin_check.clone(),

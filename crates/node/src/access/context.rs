@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use zonemq_world::AnyWorld;
+
 use super::authentication::Authenticator;
 use crate::config::NodeConfig;
 use crate::http::origin_check::OriginCheck;
 
 #[derive(Debug)]
 pub(crate) struct AccessContext {
+    pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) origin_check: Arc<OriginCheck>,

@@ -9,9 +9,10 @@ use axum::http::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use zonemq_world::{Network, World};
 
 use super::context::AccessContext;
-use super::local_request::{check_direct, check_local};
+use super::local_request::{check_direct, check_local, is_this_machine};
 use crate::config::ClockCommand;
 use crate::http::refusal::Refusal;
 use crate::sns_signatures::key::PATH_PREFIX;
@@ -54,6 +55,9 @@ pub(crate) fn only_resembles_own_path(path: &str) -> bool {
 pub(crate) enum Access {
     /// Anybody may use the path. It reveals no messages.
     Public,
+    /// Open to the operator, the node's own machine, and the networks of `--metrics-from` and `--admin-from`. Open to all if
+    /// clients need not sign and `--metrics-from` is not set.
+    Monitoring,
     /// Requires the link that `zonemq console` prints.
     ConsoleLink,
     /// Requires the operator's signature on each request: the handler takes it as `OperatorRequest`.
@@ -72,7 +76,7 @@ pub(crate) const PATHS: [(&str, Access); 62] = [
     ("/_localstack/health", Access::Public),
     ("/_localstack/init", Access::Public),
     ("/_localstack/init/ready", Access::Public),
-    ("/metrics", Access::Public),
+    ("/metrics", Access::Monitoring),
     ("/admin/status", Access::Public),
     ("/admin/statuses", Access::Public),
     ("/admin/ca", Access::Public),
@@ -153,6 +157,7 @@ pub(crate) async fn check(
         {
             check_operator_or_local(&node, caller, request).await
         }
+        Some(Access::Monitoring) => check_monitoring(&node, caller, request).await,
         Some(_) => Ok(request),
         None => Err("this path is closed".to_owned()),
     };
@@ -194,6 +199,43 @@ async fn require_signed(
 ) -> Result<Request<Body>, String> {
     let signed = check_signed(node, request).await;
     signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
+}
+
+/// Accepts a request that [`Access::Monitoring`] allows.
+async fn check_monitoring(
+    node: &AccessContext,
+    caller: SocketAddr,
+    request: Request<Body>,
+) -> Result<Request<Body>, String> {
+    let (config, authenticator) = (&node.config, &node.authenticator);
+    let (headers, ip) = (request.headers(), caller.ip().to_canonical());
+    if (config.metrics_from.is_empty() && !authenticator.requires_signatures())
+        || authenticator
+            .console
+            .is_read(request.method(), headers, authenticator.now())
+    {
+        return Ok(request);
+    }
+    // A node that listens only on its address in a network is called from that address by its own machine.
+    let is_own_address = || {
+        let route = SocketAddr::new(ip, config.api.port());
+        node.world.network().source_address(route) == Some(ip)
+    };
+    let is_local =
+        || check_direct(headers).is_ok() && (is_this_machine(caller) || is_own_address());
+    let mut networks = config.metrics_from.iter().chain(&config.admin_from);
+    let why = if networks.any(|it| it.contains(ip)) || is_local() {
+        match node.origin_check.check_browser(&request) {
+            Ok(()) => return Ok(request),
+            Err(error) => error.to_string(),
+        }
+    } else {
+        format!(
+            "{ip} may not read the metrics of this node: to allow it, start the node with --metrics-from {ip}, or with \
+             its network in ZONEMQ_METRICS_FROM"
+        )
+    };
+    check_signed(node, request).await.map_err(|_| why)
 }
 
 /// Accepts a request that [`Access::OperatorOrLocal`] allows.
@@ -280,6 +322,7 @@ mod tests {
             };
             let expected = match access {
                 Access::Public => "everyone",
+                Access::Monitoring => "monitoring",
                 Access::ConsoleLink => "anyone with a link from `zonemq console`",
                 Access::Operator => "the operator, with a signature",
                 Access::OperatorOrLocal => "the operator",

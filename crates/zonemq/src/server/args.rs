@@ -130,7 +130,8 @@ pub(crate) struct NodeArgs {
         env = "ZONEMQ_ADMIN_FROM"
     )]
     pub(crate) admin_from: Vec<Subnet>,
-    /// Network that can read /metrics, in addition to this machine, for example `10.0.0.0/8` [default: all]
+    /// Network that can read /metrics, in addition to this machine, for example `10.0.0.0/8` [default: none if
+    /// clients must sign, otherwise all]
     #[arg(
         help_heading = SECURITY,
         long,
