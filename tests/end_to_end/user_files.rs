@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
@@ -207,5 +208,24 @@ fn no_output_replaces_a_source_file() {
             errors(&output).contains("would replace"),
             "{words}: {output:?}"
         );
+    }
+}
+
+#[test]
+fn file_into_which_a_key_is_printed_is_closed_to_other_users() {
+    let home = tempfile::tempdir().expect("a folder");
+    for (words, name) in [
+        ("cluster-key", "cluster.key"),
+        ("keys root --cluster-key cluster.key", "root.env"),
+    ] {
+        let file = File::create(home.path().join(name)).expect("a file");
+        let open = fs::Permissions::from_mode(0o644);
+        file.set_permissions(open).expect("its mode is set");
+        let mut command = zonemq(home.path(), words);
+        let output = command.stdout(file).output().expect("it runs");
+        assert!(output.status.success(), "{}", errors(&output));
+        let written = fs::metadata(home.path().join(name)).expect("the file");
+        assert_eq!(written.permissions().mode() & 0o777, 0o600, "{words}");
+        assert!(written.len() > 0, "{words}");
     }
 }

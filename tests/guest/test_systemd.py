@@ -55,7 +55,7 @@ def test_the_service_gets_the_cluster_key_as_the_manual_says(installed):
     guest = installed
     manual = (ROOT / "docs/systemd.md").read_text()
     (lines,) = re.findall(r"```ini\n(\[Service\]\nLoadCredential.*?)```", manual, re.DOTALL)
-    guest("umask 077; zonemq cluster-key >/etc/zonemq/cluster.key")
+    guest("zonemq cluster-key >/etc/zonemq/cluster.key")
     folder = "/etc/systemd/system/zonemq.service.d"
     guest(f"mkdir {folder}; echo '{lines}' >{folder}/override.conf")
     guest("systemctl daemon-reload; systemctl start zonemq")

@@ -116,6 +116,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Policy(args) => operate::policy::run(args).await,
         Command::Console(args) => operate::keys::link_to_console(&args),
         Command::ClusterKey => {
+            terminal::output::make_private()?;
             print_line!("{}", files::key_file::new_key().to_text().trim_end());
             Ok(())
         }

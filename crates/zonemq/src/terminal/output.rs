@@ -10,7 +10,8 @@ use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rustix::fs::{FileType, fstat};
+use anyhow::Context;
+use rustix::fs::{FileType, Mode, fchmod, fstat};
 use rustix::io::Errno;
 
 use super::style::{escaped, styled};
@@ -33,6 +34,20 @@ macro_rules! print_error {
     };
 }
 pub(crate) use print_error;
+
+/// If the output is a regular file, closes it to all other users. Called before a secret is created and printed.
+pub(crate) fn make_private() -> anyhow::Result<()> {
+    let is_open_file = fstat(io::stdout()).is_ok_and(|it| {
+        let shared = Mode::from_raw_mode(it.st_mode).intersects(Mode::RWXG | Mode::RWXO);
+        shared && FileType::from_raw_mode(it.st_mode) == FileType::RegularFile
+    });
+    if is_open_file {
+        fchmod(io::stdout(), Mode::RUSR | Mode::WUSR).context(
+            "other users can read the output file, and its mode cannot be changed: create it with `umask 077`",
+        )?;
+    }
+    Ok(())
+}
 
 /// Writes text and a newline.
 pub(crate) fn line(words: Arguments<'_>) {

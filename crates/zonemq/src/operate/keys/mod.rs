@@ -16,7 +16,7 @@ use crate::http::{now, url};
 use crate::local::cluster::DataFolder;
 use crate::local::router;
 use crate::options::{ClusterArgs, account};
-use crate::terminal::output::{print_error, print_line};
+use crate::terminal::output::{make_private, print_error, print_line};
 use crate::terminal::table;
 
 use self::grants::{GrantArgs, summary};
@@ -94,10 +94,12 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
     match args.command {
         KeysCommand::Root(operator) => {
             let root = operator.key()?.root_key();
+            make_private()?;
             print(&root.id, root.secret.expose());
             Ok(())
         }
         KeysCommand::Create(args) => {
+            make_private()?;
             let key = new_key();
             add(&args, &key).await?;
             print(&key.id, key.secret.expose());
