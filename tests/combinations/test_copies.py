@@ -139,7 +139,7 @@ def test_the_first_advice_of_status_recovers_a_cluster_with_fixed_ids(start, gro
     assert drained(cluster) == names("old", 5)
 
 
-def test_a_node_with_the_wrong_cluster_key_names_the_missing_key(start):
+def test_a_node_with_the_wrong_cluster_key_stops_and_names_the_missing_key(start):
     cluster = start(1, groups=0)
     filled(cluster)
     fingerprint = re.search(r'keys=\["(\w+)"', cluster.log(1))[1]
@@ -149,7 +149,12 @@ def test_a_node_with_the_wrong_cluster_key_names_the_missing_key(start):
     cluster.run("restore", backup, cluster.data(1))
     right = cluster.key.read_text()
     cluster.key.write_text(cluster.run("cluster-key"))
+    cluster.start([1], wait=False)
+    assert cluster.ended(1) == 2
+    assert f"with the fingerprint {fingerprint}: name its file" in cluster.log(1)
+    cluster.prefix = ("env", "ZONEMQ_CLUSTER_KEY_LOST=true")
     cluster.start([1])
+    cluster.prefix = ()
     for read in (cluster.advice, lambda: cluster.log(1), lambda: cluster.http(1, "/health")[1]):
         eventually(lambda read=read: f"with the fingerprint {fingerprint}" in read())
     assert cluster.outcome("recover", "--yes", *cluster.as_operator())[0] == 1

@@ -92,8 +92,37 @@ def test_a_node_without_the_key_is_refused_and_idle_connections_block_no_peer(cl
 
     cluster.stop([3])
     cluster.keys = ["none"]
+    cluster.options = ["--cluster-key-lost"]
     cluster.start(3)
     refusal = "a node without a cluster key tried to connect"
     cluster.until(lambda: refusal in cluster.log(1) + cluster.log(2), 15)
     cluster.until(lambda: cluster.health(3) != 200, 15)
     cluster.client(1).send_message(QueueUrl=queue, MessageBody="hello")
+
+
+def test_a_node_that_missed_a_change_of_the_key_finds_it_in_the_log(cluster):
+    queue = cluster.client(1).create_queue(QueueName="q")["QueueUrl"]
+    cluster.client(1).send_message(QueueUrl=queue, MessageBody="hello")
+    noted = [cluster.folder / f"n{node}/key-fingerprint" for node in NODES]
+    cluster.until(lambda: all(it.exists() for it in noted), 5)
+    cluster.make_key("new.key")
+    cluster.stop()
+    cluster.keys = ["new.key", "cluster.key"]
+    cluster.serve([1, 2])
+    cluster.until(lambda: noted[0].read_text() != noted[2].read_text(), 5)
+    cluster.keys = ["new.key"]
+    cluster.serve([3])
+    assert cluster.client(3).receive_message(QueueUrl=queue)["Messages"][0]["Body"] == "hello"
+
+
+def test_nodes_that_all_have_the_same_wrong_key_stop(cluster):
+    queue = cluster.client(1).create_queue(QueueName="q")["QueueUrl"]
+    cluster.client(1).send_message(QueueUrl=queue, MessageBody="hello")
+    cluster.stop()
+    cluster.make_key("other.key")
+    cluster.keys = ["other.key"]
+    for node in NODES:
+        cluster.start(node)
+    # The last node may not learn what is committed before its majority is gone.
+    cluster.until(lambda: sum("--cluster-key-lost" in cluster.log(it) for it in NODES) >= 2, 15)
+    assert 200 not in map(cluster.health, NODES)

@@ -224,3 +224,22 @@ def test_metrics_are_open_to_the_operator_and_to_the_machine_but_not_to_its_prox
         user = ":".join(line.split("=")[1] for line in printed.splitlines())
         signed = ["--aws-sigv4", "aws:amz:us-east-1:sqs", "--user", user]
         subprocess.run(["curl", "-sf", "--noproxy", "*", *signed, url], check=True)
+
+
+@pytest.mark.parametrize("is_noted", [True, False], ids=["fingerprint", "earlier-release"])
+def test_a_single_node_does_not_start_without_its_key_and_loses_nothing(machine, is_noted):
+    noted = machine.folder / "data/key-fingerprint"
+    with machine.serving(*NODE, KEY):
+        create_queue(machine)
+        while not noted.exists():
+            assert machine.curl(f"http://127.0.0.1:{API}/health") == 200
+    fingerprint = noted.read_text().strip()
+    if not is_noted:
+        noted.unlink()
+    code, output = machine.run(PROGRAM, *NODE)
+    assert (code, "--cluster-key-lost" in output, fingerprint in output) == (2, True, is_noted)
+    with machine.serving(*NODE, "--cluster-key-lost"):
+        assert machine.curl(f"http://127.0.0.1:{API}{LIST}") == 200
+    assert not (machine.folder / "data/node.key").exists()
+    with machine.serving(*NODE, KEY):
+        assert "shoes" in machine.run(PROGRAM, "peek", "orders", f"--endpoint=http://127.0.0.1:{API}")[1]

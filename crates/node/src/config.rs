@@ -259,6 +259,8 @@ pub struct NodeConfig {
     pub marks: Vec<FolderMark>,
     /// The fingerprint of the cluster key that has last decrypted the data folder, if it is known.
     pub last_key: Option<String>,
+    /// Whether the node runs even if none of its keys decrypts its data. It then encrypts nothing.
+    pub is_key_lost: bool,
     /// Size of the log files.
     pub segment_bytes: u64,
     /// When the write-ahead log updates its end mark, which tells a lost end of the log from a torn write.

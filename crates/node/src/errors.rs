@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use zonemq_admin::responses::MissingKey;
 use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, UnsupportedRules};
 use zonemq_wal::{OpenError, WalFailed};
 
@@ -78,6 +79,12 @@ pub enum UnsafeSettings {
          --cluster-key, or with --auth off if anybody who reaches it may use all queues. The variable is ZONEMQ_AUTH"
     )]
     Unauthenticated,
+    /// No key of the node decrypts its data.
+    #[error(
+        "this node lacks {0}: name its file with --cluster-key. If that key is lost for good, start the node with \
+         --cluster-key-lost: encrypted messages then cannot be received, and new ones are not encrypted"
+    )]
+    MissingKey(MissingKey),
 }
 
 /// Why a running node must stop.

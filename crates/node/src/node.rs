@@ -391,7 +391,7 @@ impl Node {
         }
     }
 
-    /// Resolves if the stored data shows that the node must not run with its settings. It serves no client in that case.
+    /// Resolves if the stored data shows that the node must not run with its settings.
     pub async fn unsafe_settings(&self) -> UnsafeSettings {
         settings_check::until_unsafe(&self.status).await
     }

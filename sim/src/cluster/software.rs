@@ -271,6 +271,7 @@ pub(crate) fn node_config(
         data: PathBuf::from("/data"),
         marks: Vec::new(),
         last_key: None,
+        is_key_lost: false,
         members: members.collect(),
         bootstrap: host.id == 1,
         queue_groups,

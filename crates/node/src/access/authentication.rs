@@ -55,10 +55,7 @@ pub(crate) struct Authenticator {
     pub(crate) requirement: Requirement,
     root: Vec<AccessKey>,
     pub(crate) console: ConsoleSessions,
-    /// The URL that clients use and sign, for the case that a proxy changes the `Host` header or the path.
-    public_url: Option<String>,
-    account: String,
-    region: String,
+    config: Arc<NodeConfig>,
     keyring: Arc<Keyring>,
     clock: AnyClock,
     cluster: Arc<Group>,
@@ -101,7 +98,7 @@ struct ValidKey {
 
 impl Authenticator {
     pub(crate) fn new(
-        config: &NodeConfig,
+        config: &Arc<NodeConfig>,
         keyring: Arc<Keyring>,
         clock: AnyClock,
         cluster: Arc<Group>,
@@ -109,14 +106,12 @@ impl Authenticator {
         let keys = &config.cluster_keys;
         Authenticator {
             console: ConsoleSessions::new(keys),
-            public_url: config.public_url.clone(),
-            region: config.region.clone(),
+            config: config.clone(),
             requirement: Requirement {
                 mode: config.authentication,
                 cluster: cluster.clone(),
             },
             root: keys.iter().map(ClusterKey::root_key).collect(),
-            account: config.account.clone(),
             keyring,
             clock,
             cluster,
@@ -142,8 +137,13 @@ impl Authenticator {
         head: &Request<Bytes>,
         router: &Router,
     ) -> Result<CallerClaim, Denied> {
-        if self.requirement.may_be_unknown() {
-            catch_up(&self.cluster).await?;
+        let needed_key = || self.keyring.needed_key(&self.config);
+        if self.requirement.may_be_unknown() || needed_key().is_some() {
+            let caught_up = catch_up(&self.cluster).await;
+            if let Some(key) = needed_key() {
+                return Err(try_again(&format!("this node lacks {key}")));
+            }
+            caught_up?;
         }
         if !self.advises() && !self.requires_signatures() {
             return self.check_routed(head).map(|()| CallerClaim::Unchecked);
@@ -266,7 +266,7 @@ impl Authenticator {
             now,
         } = caller_claim;
         let scope = (!is_cached).then(|| (claim.scope(), key.version));
-        let public_url = self.public_url.as_deref();
+        let public_url = self.config.public_url.as_deref();
         let signer = check_signature(claim, &signing_key, request, public_url, now)?;
         if let Some(scope) = scope {
             // The key is cached only after the check. Otherwise, anybody could fill the cache.
@@ -289,9 +289,9 @@ impl Authenticator {
         let is_call = self.console.is_call(request.headers(), now);
         let root = self.root.first().filter(|_| is_call)?;
         Some(Identity::Signed {
-            account: self.account.clone(),
+            account: self.config.account.clone(),
             access_key: root.id.clone(),
-            region: self.region.clone(),
+            region: self.config.region.clone(),
             who: VerifiedIdentity::Root,
         })
     }
@@ -301,7 +301,7 @@ impl Authenticator {
         if let Some(key) = self.root.first() {
             let signature = Signature {
                 key,
-                region: &self.region,
+                region: &self.config.region,
                 service: "sqs",
             };
             signature.add_to(request, self.now().for_signature());
@@ -311,7 +311,7 @@ impl Authenticator {
     async fn valid_key(&self, id: &str, router: &Router) -> Result<ValidKey, Denied> {
         if self.is_root(id) {
             return Ok(ValidKey {
-                account: self.account.clone(),
+                account: self.config.account.clone(),
                 version: Millis(0),
                 sealed_secret: Vec::new(),
                 who: VerifiedIdentity::Root,
@@ -368,7 +368,10 @@ impl Authenticator {
         let key = claim.signing_key(root.secret.expose());
         let is_for_sqs = claim.service() == "sqs";
         let service = if is_for_sqs { "sqs" } else { OWN_SERVICE };
-        let (public_url, now) = (self.public_url.as_deref(), self.now().for_claim(&claim));
+        let (public_url, now) = (
+            self.config.public_url.as_deref(),
+            self.now().for_claim(&claim),
+        );
         let signer = claim.check(&key, request, public_url, service, now);
         signer.map(drop).map_err(|refusal| refusal.to_string())
     }

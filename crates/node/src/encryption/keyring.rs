@@ -13,6 +13,8 @@ use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_raft::{Group, GroupStatus};
 use zonemq_world::Random;
 
+use crate::config::NodeConfig;
+
 /// The label that is authenticated with each wrapped copy of the secrets key.
 const KEY_NAME: &str = "the key that seals secrets";
 
@@ -82,6 +84,28 @@ impl Keyring {
         is_missing.then(|| MissingKey {
             fingerprint: last.cloned(),
         })
+    }
+
+    /// Like [`Self::missing_key`], unless the operator has given that key up. While it is `Some`, the node serves no clients.
+    pub(crate) fn needed_key(&self, config: &NodeConfig) -> Option<MissingKey> {
+        let last = config.last_key.as_ref();
+        self.may_need_key(config).then(|| self.missing_key(last))?
+    }
+
+    fn may_need_key(&self, config: &NodeConfig) -> bool {
+        !config.is_key_lost && (self.has_cluster_key() || config.last_key.is_some())
+    }
+
+    /// Resolves if the node needs a key for which its whole log has no wrapped copy.
+    pub(crate) async fn until_key_is_missing(&self, config: &NodeConfig) -> MissingKey {
+        if self.may_need_key(config) {
+            let is_known = |it: &GroupStatus| is_current(it) && !self.wrapped_keys().is_empty();
+            self.group.wait_for(is_known).await;
+        }
+        match self.needed_key(config) {
+            Some(key) => key,
+            None => std::future::pending().await,
+        }
     }
 
     pub(crate) fn decrypt_text(&self, name: &str, sealed: &[u8]) -> Option<Secret<String>> {

@@ -68,9 +68,12 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
         pause = LONGEST_PAUSE.min(pause * 2);
         let missing = node.keyring.missing_key(node.config.last_key.as_ref());
         if let Some(missing) = missing.as_ref().filter(|_| missing != reported) {
-            tracing::error!(
-                "this node lacks {missing}: stored messages cannot be received, and new ones are not encrypted"
-            );
+            let effect = if node.config.is_key_lost {
+                "stored messages cannot be received, and new ones are not encrypted"
+            } else {
+                "it serves no clients"
+            };
+            tracing::error!("this node lacks {missing}: {effect}");
         }
         reported = missing;
         let has_key = node

@@ -87,6 +87,8 @@ fn problem(node: &StatusContext, group: &GroupStatus) -> Option<&'static str> {
     let reason = reason.filter(|it| *it != CATCHING_UP || !node.disk_monitor.disk().is_full);
     let reason = reason.or_else(|| queue_groups::health_problem(node));
     let reason = reason.or_else(|| node.readiness.is_file_pending().then_some(FILE_IS_PENDING));
+    let lacks_key = node.keyring.needed_key(&node.config).is_some();
+    let reason = reason.or(lacks_key.then_some("this node cannot decrypt its data"));
     let is_stopping = node.is_stopping.load(Ordering::Relaxed);
     is_stopping.then_some("this node is stopping").or(reason)
 }

@@ -5,6 +5,9 @@ use crate::errors::UnsafeSettings;
 
 /// Resolves only if the node must stop.
 pub(crate) async fn until_unsafe(node: &StatusContext) -> UnsafeSettings {
-    node.authenticator.requirement.until_missing().await;
-    UnsafeSettings::Unauthenticated
+    tokio::select! {
+        biased;
+        key = node.keyring.until_key_is_missing(&node.config) => UnsafeSettings::MissingKey(key),
+        () = node.authenticator.requirement.until_missing() => UnsafeSettings::Unauthenticated,
+    }
 }

@@ -41,6 +41,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         data: folder.join(format!("n{id}")),
         marks: Vec::new(),
         last_key: None,
+        is_key_lost: false,
         segment_bytes: 1 << 20,
         marking: zonemq_node::Marking::Background,
         snapshot_log_bytes: 4 << 20,

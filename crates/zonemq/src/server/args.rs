@@ -92,6 +92,10 @@ pub(crate) struct NodeArgs {
     /// it secret. To change the key, name both files: `new.key,old.key`. `none` stands for nodes without a key
     #[arg(help_heading = SECURITY, long = "cluster-key", value_name = "FILE", env = "ZONEMQ_CLUSTER_KEY")]
     pub(crate) cluster_keys: Vec<PathBuf>,
+    /// Run although the cluster key of the stored data is lost for good. Encrypted messages cannot be received, access
+    /// keys stop working, and new messages are not encrypted
+    #[arg(help_heading = SECURITY, long, env = "ZONEMQ_CLUSTER_KEY_LOST")]
+    pub(crate) cluster_key_lost: bool,
     /// File with the keys for encrypted queues: on each line the name that queues use as KmsMasterKeyId, for example
     /// `alias/orders`, and the output of `openssl rand -hex 32`. Use the same file on every node [default: keys for
     /// all names, derived from the cluster key]

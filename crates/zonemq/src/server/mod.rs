@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use tracing::{error, info, warn};
+use zonemq_admin::responses::MissingKey;
 use zonemq_faults::Fault;
 use zonemq_keys::ClusterKey;
 use zonemq_node::Authentication;
@@ -109,8 +110,8 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     if args.setup.is_none() {
         end_use_for_tests(&args.data, world.disk())?;
     }
-    let members = args.members.len();
-    keys.own = peer_keys::of_itself(world.disk(), &args.data, &keys.cluster, members)?;
+    let had_own_key = own_key_file(&args.data).exists();
+    keys.own = peer_keys::of_itself(world.disk(), &args, &keys.cluster)?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut parent_ended = Box::pin(parent_ended(args.stop_with.clone()));
 
@@ -155,6 +156,10 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         refusal = node.unsafe_settings() => {
             // A leader hands over, so that the other nodes learn what is committed.
             let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
+            if !had_own_key && matches!(refusal, UnsafeSettings::MissingKey(_)) {
+                // A later start with the right key would let this one, which lies beside the data, decrypt it too.
+                let _ = std::fs::remove_file(own_key_file(&args.data));
+            }
             return Err(Failure::usage(refusal));
         }
         () = stop_requested(&node, &mut stop, args.shutdown_delay) => "signal",
@@ -202,6 +207,11 @@ fn authentication(args: &NodeArgs, me: &Member, has_key: bool) -> Authentication
 fn check_keyless(args: &NodeArgs, me: &Member, keys: &Keys) -> Result<(), UnsafeSettings> {
     if !keys.cluster.is_empty() || own_key_file(&args.data).exists() {
         return Ok(());
+    }
+    if let fingerprint @ Some(_) = last_key(&args.data)
+        && !args.cluster_key_lost
+    {
+        return Err(UnsafeSettings::MissingKey(MissingKey { fingerprint }));
     }
     if authentication(args, me, false) == Authentication::AsBootstrapped(IfUnrecorded::Stop) {
         return Err(UnsafeSettings::Unauthenticated);
@@ -261,6 +271,7 @@ fn config(
         data: store_folder(&args.data),
         marks: marks(&args.data),
         last_key: last_key(&args.data),
+        is_key_lost: args.cluster_key_lost,
         members: args.members.clone(),
         bootstrap: args.is_bootstrap_node(),
         queue_groups: args.service.queue_groups.unwrap_or(0),

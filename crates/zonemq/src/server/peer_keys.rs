@@ -70,15 +70,14 @@ pub(crate) fn of_cluster(keys: &[LinkKey], auth: Option<Auth>) -> Result<Vec<Clu
 /// folder. It stays valid when the node gets another key, to decrypt existing data.
 pub(crate) fn of_itself(
     disk: &FileSystem,
-    folder: &Path,
+    args: &NodeArgs,
     given: &[ClusterKey],
-    members: usize,
 ) -> Result<Option<ClusterKey>, Failure> {
-    let file = own_key_file(folder);
+    let file = own_key_file(&args.data);
     if file.exists() {
         return read_file(&file).map(Some);
     }
-    if members > 1 || !given.is_empty() {
+    if args.members.len() > 1 || !given.is_empty() || args.cluster_key_lost {
         return Ok(None);
     }
     let key = new_key();
