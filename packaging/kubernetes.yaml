@@ -85,6 +85,8 @@ spec:
             # Enough for five million waiting messages. Unlike a limit, it throttles sends and kills no node.
             # If you add a memory limit, remove this variable: the budget then follows the limit.
             - { name: ZONEMQ_MEMORY_BUDGET, value: 2GiB }
+            # The image serves clients over IPv4. If your pods have IPv6 addresses, add:
+            # - { name: ZONEMQ_LISTEN, value: "[::]:9324" }
             # Prometheus can read /metrics only from these networks. Name that of your pods:
             # - { name: ZONEMQ_METRICS_FROM, value: 10.0.0.0/8 }
             # Time for the service to stop sending requests to a pod that terminates.

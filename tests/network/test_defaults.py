@@ -243,3 +243,26 @@ def test_a_single_node_does_not_start_without_its_key_and_loses_nothing(machine,
     assert not (machine.folder / "data/node.key").exists()
     with machine.serving(*NODE, KEY):
         assert "shoes" in machine.run(PROGRAM, "peek", "orders", f"--endpoint=http://127.0.0.1:{API}")[1]
+
+
+def test_members_with_names_listen_on_ipv6_once_their_names_have_such_addresses(machine):
+    def node(n):
+        members = [f"--member={n}={'ab'[n - 1]}@n{n}.test:932{n}/n{n}.test:942{n}" for n in (1, 2)]
+        own = [f"--id={n}", f"--data=n{n}", "--bootstrap-on=1", "--auth=off"]
+        return ["node", "--cluster=c", KEY, *own, *members]
+
+    for n in (1, 2):
+        added = machine.run("ip", "address", "add", f"fd00::{n}/128", "dev", "lo", "nodad")
+        assert added == (0, "")
+    with machine.start(PROGRAM, *node(1)) as first:
+        try:
+            waiting = ["--retry-connrefused", "--retry", "60", "--retry-delay", "1"]
+            assert machine.curl("http://127.0.0.1:9321/health/live", *waiting) == 200
+            assert machine.curl("http://[fd00::1]:9321/health/live") == 0
+            with (machine.folder / "hosts").open("a") as names:
+                names.write("fd00::1 n1.test\nfd00::2 n2.test\n")
+            with machine.serving(*node(2), "--listen=0.0.0.0:9322", at="127.0.0.1:9322"):
+                assert machine.curl(f"http://n1.test:9321{LIST}", *waiting) == 200
+                assert machine.curl("http://n2.test:9322/health/live") == 0
+        finally:
+            first.kill()

@@ -117,6 +117,16 @@ impl NodeConfig {
     }
 }
 
+/// Which listening addresses the operator has left to the node. There, a member that is known by name also listens on IPv6 once
+/// its name has such an address.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ChosenAddresses {
+    /// The address for clients.
+    pub api: bool,
+    /// The address for peers.
+    pub peers: bool,
+}
+
 /// Access to the command that advances the clock of the queues, for tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClockCommand {
@@ -235,6 +245,8 @@ pub struct NodeConfig {
     pub api: SocketAddr,
     /// Listening address for peers.
     pub peers: SocketAddr,
+    /// Whether the node has chosen `api` and `peers` itself.
+    pub chosen: ChosenAddresses,
     /// Keys that authenticate peers, the preferred one first.
     pub link_keys: Vec<LinkKey>,
     /// TLS for clients.

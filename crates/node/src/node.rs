@@ -33,7 +33,7 @@ use crate::folder_marks::FolderMark;
 use crate::full_nodes::coordination::exchange_reports;
 use crate::full_nodes::memory_check;
 use crate::http::connection_limit::ConnectionLimit;
-use crate::http::listener::{LocalhostListener, listen};
+use crate::http::listener::listen_as_node;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsDetector;
 use crate::inspector::Inspector;
@@ -149,9 +149,7 @@ impl Node {
         }
         // These steps detect another running instance or a port in use, before anything is written.
         let peers = connect_peers(&world, &config).await?;
-        let api = listen(&world, config.api).await?;
-        let api = LocalhostListener::of(api, world.network()).await;
-        let peer_listener = listen(&world, config.peers).await?;
+        let (api, peer_listener) = listen_as_node(&world, &config).await?;
 
         let now = Duration::from_millis(world.clock().now_millis());
         let shown = config.tls.certificate();

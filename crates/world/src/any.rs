@@ -185,12 +185,16 @@ erased! {
     async fn look_up(; address: &Address) -> io::Result<Vec<SocketAddr>>;
     trait {
         fn bind(&self, address: SocketAddr) -> Boxed<'_, io::Result<AnyListener>>;
+        fn bind_ipv6_only(&self, port: u16) -> io::Result<AnyListener>;
         fn connect<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>>;
         fn connect_abortive<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>>;
     }
     impl {
         fn bind(&self, address: SocketAddr) -> Boxed<'_, io::Result<AnyListener>> {
             Box::pin(async move { self.0.bind(address).await.map(AnyListener::new) })
+        }
+        fn bind_ipv6_only(&self, port: u16) -> io::Result<AnyListener> {
+            self.0.bind_ipv6_only(port).map(AnyListener::new)
         }
         fn connect<'a>(&'a self, address: &'a Address) -> Boxed<'a, io::Result<AnyStream>> {
             Box::pin(async { Ok(Box::new(self.0.connect(address).await?) as AnyStream) })
@@ -205,6 +209,9 @@ erased! {
 
         async fn bind(&self, address: SocketAddr) -> io::Result<AnyListener> {
             self.0.bind(address).await
+        }
+        fn bind_ipv6_only(&self, port: u16) -> io::Result<AnyListener> {
+            self.0.bind_ipv6_only(port)
         }
         async fn connect(&self, address: &Address) -> io::Result<AnyStream> {
             self.0.connect(address).await

@@ -219,6 +219,10 @@ pub trait Network: Clone + Send + Sync + 'static {
 
     /// Listens on an address. Port 0 chooses a free one.
     fn bind(&self, address: SocketAddr) -> impl Future<Output = io::Result<Self::Listener>> + Send;
+    /// Listens on all IPv6 addresses, and leaves this port of the IPv4 addresses to another listener.
+    fn bind_ipv6_only(&self, _port: u16) -> io::Result<Self::Listener> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Resolves a host name. For callers that must know the target before they connect.
     fn look_up(
         &self,

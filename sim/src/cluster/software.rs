@@ -257,6 +257,7 @@ pub(crate) fn node_config(
         pid: 1,
         api: host.api,
         peers: SocketAddr::new(host.ip, FIRST_PEER_PORT),
+        chosen: zonemq_node::ChosenAddresses::default(),
         link_keys: vec![LinkKey::None],
         tls: ClientTls::Off,
         plain_http: PlainHttp::FromAnywhere,

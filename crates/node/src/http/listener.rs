@@ -2,11 +2,17 @@
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-use zonemq_world::{AnyListener, AnyNetwork, AnyStream, AnyWorld, Listener, Network, World};
+use zonemq_world::{
+    Address, AnyListener, AnyNetwork, AnyStream, AnyWorld, Host, Listener, Network, World,
+};
 
+use crate::config::NodeConfig;
 use crate::errors::StartError;
 
 /// How long to wait for a port that is in use. When a process is killed, the system frees its file locks some milliseconds
@@ -15,6 +21,39 @@ use crate::errors::StartError;
 const MAX_WAIT: Duration = Duration::from_secs(2);
 /// The pause between attempts to bind. The system has no notification for a port that becomes free.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
+
+/// The first and the longest pause between two checks whether a name has an IPv6 address.
+const LOOKUP_PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
+
+/// Binds the addresses of a node for clients and for peers.
+pub(crate) async fn listen_as_node(
+    world: &AnyWorld,
+    config: &NodeConfig,
+) -> Result<(LocalhostListener, AnyListener), StartError> {
+    let (own, network) = (config.own(), world.network());
+    let name = |address: &Address| matches!(address.host, Host::Name(_)).then(|| address.clone());
+    let api_name = own
+        .and_then(|it| name(&it.api))
+        .filter(|_| config.chosen.api);
+    let peer_name = own
+        .and_then(|it| name(&it.peer))
+        .filter(|_| config.chosen.peers);
+    let api = listen(world, config.api).await?;
+    let api = match api_name.filter(|it| !it.is_loopback()) {
+        Some(name) => AnyListener::new(NamedListener::of(api, name, network)),
+        None => api,
+    };
+    let api = LocalhostListener::of(api, network).await;
+    let peers = listen(world, config.peers).await?;
+    let peers = match peer_name {
+        Some(name) if name.is_loopback() => {
+            AnyListener::new(LocalhostListener::of(peers, network).await)
+        }
+        Some(name) => AnyListener::new(NamedListener::of(peers, name, network)),
+        None => peers,
+    };
+    Ok((api, peers))
+}
 
 /// Binds an address, and waits for a short time while it is in use.
 pub(crate) async fn listen(
@@ -69,6 +108,76 @@ impl Listener for LocalhostListener {
             },
             None => self.listener.accept().await,
         }
+    }
+}
+
+/// Listens on all IPv4 addresses, and on all IPv6 addresses once a name has one. To listen there from the start could expose
+/// a node that only a firewall for IPv4 protects. The name may not resolve until the node runs, as in Kubernetes.
+struct NamedListener {
+    ipv4: AnyListener,
+    ipv6: watch::Receiver<Option<Arc<AnyListener>>>,
+    _lookup: JoinSet<()>,
+}
+
+impl NamedListener {
+    fn of(ipv4: AnyListener, name: Address, network: &AnyNetwork) -> NamedListener {
+        let (bound, ipv6) = watch::channel(None);
+        let (network, mut lookup) = (network.clone(), JoinSet::new());
+        lookup.spawn(async move {
+            bound.send_replace(Some(Arc::new(bind_ipv6_for(&name, &network).await)));
+        });
+        NamedListener {
+            ipv4,
+            ipv6,
+            _lookup: lookup,
+        }
+    }
+
+    async fn accept_ipv6(&self) -> io::Result<(AnyStream, SocketAddr)> {
+        let mut ipv6 = self.ipv6.clone();
+        let bound = ipv6
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|it| it.clone());
+        match bound {
+            Some(listener) => listener.accept().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+impl Listener for NamedListener {
+    type Stream = AnyStream;
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.ipv4.local_addr()
+    }
+
+    async fn accept(&self) -> io::Result<(AnyStream, SocketAddr)> {
+        tokio::select! {
+            accepted = self.ipv4.accept() => accepted,
+            accepted = self.accept_ipv6() => accepted,
+        }
+    }
+}
+
+/// Waits until the name has an IPv6 address, and its port can be bound.
+async fn bind_ipv6_for(name: &Address, network: &AnyNetwork) -> AnyListener {
+    let (mut pause, mut has_warned) = (LOOKUP_PAUSES[0], false);
+    loop {
+        let found = network.look_up(name).await.unwrap_or_default();
+        if found.iter().any(SocketAddr::is_ipv6) {
+            match network.bind_ipv6_only(name.port) {
+                Ok(listener) => return listener,
+                Err(error) if !std::mem::replace(&mut has_warned, true) => {
+                    tracing::warn!(%name, %error, "this node has an IPv6 address, but cannot listen on it");
+                }
+                Err(_) => {}
+            }
+        }
+        sleep(pause).await;
+        pause = LOOKUP_PAUSES[1].min(pause * 2);
     }
 }
 

@@ -63,6 +63,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         body_encryption: BodyEncryption::On,
         other_services: None,
         clock_command: ClockCommand::FromHere,
+        chosen: zonemq_node::ChosenAddresses::default(),
         link_keys: vec![LinkKey::None],
         tls: ClientTls::Off,
         plain_http: PlainHttp::FromAnywhere,

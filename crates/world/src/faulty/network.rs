@@ -41,6 +41,13 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
         })
     }
 
+    fn bind_ipv6_only(&self, port: u16) -> io::Result<Self::Listener> {
+        Ok(FaultyListener {
+            inner: self.inner.bind_ipv6_only(port)?,
+            _random: std::marker::PhantomData,
+        })
+    }
+
     async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
         self.inner.look_up(address).await
     }

@@ -1,11 +1,15 @@
 //! The real network.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use tokio::net::{TcpListener, TcpStream, lookup_host};
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 
 use crate::{Address, Host, Listener, Network};
+
+/// The number of connections that may wait to be accepted, as with `TcpListener::bind`.
+const BACKLOG: u32 = 128;
 
 /// TCP connections without Nagle's algorithm.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +21,14 @@ impl Network for Tcp {
 
     async fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
         TcpListener::bind(address).await
+    }
+
+    fn bind_ipv6_only(&self, port: u16) -> io::Result<TcpListener> {
+        let socket = TcpSocket::new_v6()?;
+        SockRef::from(&socket).set_only_v6(true)?;
+        socket.set_reuseaddr(true)?;
+        socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
+        socket.listen(BACKLOG)
     }
 
     async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {

@@ -81,8 +81,8 @@ pub(crate) struct NodeArgs {
     /// [default: the address from which it reaches the cluster, and the ports on which it listens]
     #[arg(help_heading = CLUSTER, long, value_name = "API/PEER", env = "ZONEMQ_ADVERTISE")]
     pub(crate) advertise: Option<Advertised>,
-    /// Address on which to listen for clients, for example `0.0.0.0:9324` [default: this node's address in the member
-    /// list, or all addresses for host names except localhost]
+    /// Address on which to listen for clients, for example `0.0.0.0:9324` or `[::]:9324` [default: this node's address in the member
+    /// list, or for host names except localhost all addresses of IPv4, and of IPv6 once the name has one]
     #[arg(help_heading = NETWORK, long, value_name = "ADDRESS", env = "ZONEMQ_LISTEN")]
     pub(crate) listen: Option<SocketAddr>,
     /// Address on which to listen for other nodes [default: as for --listen]

@@ -22,6 +22,7 @@ use zonemq_node::Authentication;
 use zonemq_node::Authorities;
 use zonemq_node::BodyEncryption;
 use zonemq_node::Build;
+use zonemq_node::ChosenAddresses;
 use zonemq_node::ClientTls;
 use zonemq_node::ClockCommand;
 use zonemq_node::Cooldown;
@@ -254,6 +255,10 @@ fn config(
         pid: std::process::id(),
         api: api_at(args, me),
         peers: peers_at(args, me),
+        chosen: ChosenAddresses {
+            api: args.listen.is_none(),
+            peers: args.listen_peers.is_none(),
+        },
         authentication: authentication(args, me, !keys.cluster.is_empty()),
         body_encryption: if peer_keys::may_be_missing(&keys.links) {
             BodyEncryption::Off
