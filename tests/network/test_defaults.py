@@ -266,3 +266,14 @@ def test_members_with_names_listen_on_ipv6_once_their_names_have_such_addresses(
                 assert machine.curl("http://n2.test:9322/health/live") == 0
         finally:
             first.kill()
+
+
+@pytest.mark.parametrize("user", [[], ["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"]])
+def test_health_in_an_image_asks_only_a_server_of_its_own_network_namespace(machine, user):
+    other = [*hosts.WITH_ME, PROGRAM, "test", "--port=4566", "--json", "--stop-with-input"]
+    with subprocess.Popen(other, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        assert b"4566" in server.stdout.readline()
+        with machine.serving("test", "--port=4567", at="127.0.0.1:4567"):
+            # Another user may not reach the folder of the program, but can run it through an open file.
+            script = f'exec 3<"$0" && cd / && exec {" ".join(user)} /proc/self/fd/3 health'
+            assert machine.run("sh", "-c", script, PROGRAM, env=IMAGE) == (0, "ok\n")

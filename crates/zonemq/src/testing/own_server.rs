@@ -6,6 +6,7 @@
 use std::ffi::OsString;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use clap::Command;
@@ -43,13 +44,13 @@ fn with_default(command: Command, url: &'static str) -> Command {
     command.mut_subcommands(|it| with_default(it, url))
 }
 
-/// The words of the other processes, in the order of their ids.
+/// The words of the other processes in this network namespace, in the order of their ids.
 fn command_lines() -> Vec<Vec<String>> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let mut ids: Vec<u32> = entries
         .filter_map(|it| it.file_name().to_str()?.parse().ok())
         .collect();
-    ids.retain(|id| *id != std::process::id());
+    ids.retain(|id| *id != std::process::id() && shares_network(*id));
     ids.sort_unstable();
     let lines = ids
         .iter()
@@ -57,6 +58,19 @@ fn command_lines() -> Vec<Vec<String>> {
     lines
         .map(|it| it.split('\0').map(str::to_owned).collect())
         .collect()
+}
+
+/// Whether a process is in the network namespace of this one. With `pid: host`, a container also sees those of others.
+fn shares_network(id: u32) -> bool {
+    let inode = |process: &str, file: &str| {
+        let found = fs::metadata(format!("/proc/{process}/{file}"));
+        found.map(|it| it.ino()).ok()
+    };
+    // Only its own user may inspect the namespace of a process. The files in `net` are public, and exist once per namespace.
+    let compared = ["ns/net", "net/dev"]
+        .into_iter()
+        .find_map(|file| Some(inode(&id.to_string(), file)? == inode("self", file)?));
+    compared.unwrap_or(false)
 }
 
 /// The address of the first server among these processes. `listen` is the value of `ZONEMQ_LISTEN`.
