@@ -150,7 +150,7 @@ def test_a_node_with_the_wrong_cluster_key_stops_and_names_the_missing_key(start
     right = cluster.key.read_text()
     cluster.key.write_text(cluster.run("cluster-key"))
     cluster.start([1], wait=False)
-    assert cluster.ended(1) == 2
+    assert cluster.exit_code(1) == 2
     assert f"with the fingerprint {fingerprint}: name its file" in cluster.log(1)
     cluster.prefix = ("env", "ZONEMQ_CLUSTER_KEY_LOST=true")
     cluster.start([1])

@@ -73,7 +73,7 @@ def test_a_restored_copy_gets_no_message_and_repeats_no_sequence_number(up, tmp_
     key = f"--cluster-key={cluster.data / 'cluster.key'}"
     subprocess.check_call([PROGRAM, "restore", tmp_path / "backup", tmp_path / "copy", key])
     address = free_address()
-    node = ["node", "--cluster=trial", "--id=1", f"--data={tmp_path / 'copy'}", "--auth=off"]
+    node = ["node", "--cluster=trial", "--id=1", f"--data={tmp_path / 'copy'}", "--auth=off", key]
     with (
         serving(cluster, address, *node, f"--member=1=a@{address}/{free_address()}") as copy,
         router(cluster, address) as regional,

@@ -96,15 +96,16 @@ impl Keyring {
         !config.is_key_lost && (self.has_cluster_key() || config.last_key.is_some())
     }
 
-    /// Resolves if the node needs a key for which its whole log has no wrapped copy.
+    /// Resolves if the node cannot unwrap the secrets key once it has caught up after its start. A key that is created later
+    /// is no reason to stop: during a change of the cluster key, its second wrapped copy follows a moment after the first.
     pub(crate) async fn until_key_is_missing(&self, config: &NodeConfig) -> MissingKey {
-        if self.may_need_key(config) {
-            let is_known = |it: &GroupStatus| is_current(it) && !self.wrapped_keys().is_empty();
-            self.group.wait_for(is_known).await;
+        self.group.wait_for(is_current).await;
+        if !self.may_need_key(config) || self.wrapped_keys().is_empty() || self.is_unlocked() {
+            return std::future::pending().await;
         }
-        match self.needed_key(config) {
-            Some(key) => key,
-            None => std::future::pending().await,
+        let last = config.last_key.clone();
+        MissingKey {
+            fingerprint: last.filter(|it| !self.fingerprints.contains(it)),
         }
     }
 
