@@ -166,16 +166,19 @@ def test_data_that_began_on_loopback_is_not_served_on_a_network_without_auth(mac
         assert "orders" in ask(LIST)[1]
 
 
-def test_a_stored_requirement_of_signatures_holds_from_the_first_request_on_any_address(machine):
+@pytest.mark.parametrize("options", [[EVERYWHERE], [EVERYWHERE, "--auth=on"], []])
+def test_signatures_are_required_from_the_first_request_after_a_restart(machine, options):
     with machine.serving(*NODE, EVERYWHERE, KEY):
         create_queue(machine, KEY)
-    for options, env in [([EVERYWHERE], {}), ([EVERYWHERE], IMAGE), ([], {})]:
-        with machine.start(PROGRAM, *NODE, KEY, *options, env=env) as node:
-            try:
-                at_once = ["--retry-connrefused", "--retry", "60", "--retry-delay", "1"]
-                assert machine.curl(f"http://127.0.0.1:{API}{LIST}", *at_once) == 403
-            finally:
-                node.kill()
+    receive = f"http://127.0.0.1:{API}/000000000000/orders?Action=ReceiveMessage"
+    with machine.start(PROGRAM, *NODE, KEY, *options) as node:
+        try:
+            # It must arrive before the node has elected itself and applied its log.
+            while (status := machine.curl(receive)) == 0:
+                assert node.poll() is None
+            assert status == 403
+        finally:
+            node.kill()
 
 
 @pytest.mark.parametrize("key", [[], [KEY]])

@@ -210,8 +210,9 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
+        // A verified caller always goes to the leader: until this node has applied its log, it knows only the oldest rules.
         let requester = requester.filter(|by| {
-            (by.verified.is_some() || command.changes_queues()) && self.rules().record_requesters()
+            by.verified.is_some() || (command.changes_queues() && self.rules().record_requesters())
         });
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
             && self.awaits_queue_groups()
