@@ -183,7 +183,7 @@ def test_the_service_restarts_until_its_address_and_port_are_available(
 ) -> None:
     member = "1=a@10.0.0.9:9324/10.0.0.9:9424"
     machine.types(f"sed -i 's|^ZONEMQ_MEMBERS=.*|ZONEMQ_MEMBERS={member}|' {SETTINGS}")
-    machine.types("systemctl start zonemq")
+    machine.types(f"echo ZONEMQ_AUTH=off >>{SETTINGS}; systemctl start zonemq")
     # More often than systemd tries by itself.
     until(machine, f"[ $(grep -c 'cannot listen on 10.0.0.9' {LOG}) -gt 5 ]")
     machine.types("ip address add 10.0.0.9/32 dev lo")

@@ -139,7 +139,11 @@ def create_queue(machine, *options):
 
 @pytest.mark.parametrize(
     ("words", "env"),
-    [([*NODE, EVERYWHERE], {}), (["node"], SERVICE), (["node", "--cluster-key=none"], SERVICE | IMAGE)],
+    [
+        ([*NODE, EVERYWHERE], {}),
+        (["node"], SERVICE),
+        (["node", "--cluster-key=none"], SERVICE | IMAGE),
+    ],
 )
 def test_a_new_node_without_a_key_does_not_start_on_a_network(machine, words, env):
     code, output = machine.run(PROGRAM, *words, env=env)
@@ -245,7 +249,10 @@ def test_a_single_node_does_not_start_without_its_key_and_loses_nothing(machine,
         assert machine.curl(f"http://127.0.0.1:{API}{LIST}") == 200
     assert not (machine.folder / "data/node.key").exists()
     with machine.serving(*NODE, KEY):
-        assert "shoes" in machine.run(PROGRAM, "peek", "orders", f"--endpoint=http://127.0.0.1:{API}")[1]
+        assert (
+            "shoes"
+            in machine.run(PROGRAM, "peek", "orders", f"--endpoint=http://127.0.0.1:{API}")[1]
+        )
 
 
 def test_members_with_names_listen_on_ipv6_once_their_names_have_such_addresses(machine):
@@ -271,12 +278,14 @@ def test_members_with_names_listen_on_ipv6_once_their_names_have_such_addresses(
             first.kill()
 
 
-@pytest.mark.parametrize("user", [[], ["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"]])
+@pytest.mark.parametrize(
+    "user", [[], ["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"]]
+)
 def test_health_in_an_image_asks_only_a_server_of_its_own_network_namespace(machine, user):
     other = [*hosts.WITH_ME, PROGRAM, "test", "--port=4566", "--json", "--stop-with-input"]
     with subprocess.Popen(other, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         assert b"4566" in server.stdout.readline()
         with machine.serving("test", "--port=4567", at="127.0.0.1:4567"):
-            # Another user may not reach the folder of the program, but can run it through an open file.
+            # Another user may not reach the folder of the program, but can run an open file.
             script = f'exec 3<"$0" && cd / && exec {" ".join(user)} /proc/self/fd/3 health'
             assert machine.run("sh", "-c", script, PROGRAM, env=IMAGE) == (0, "ok\n")

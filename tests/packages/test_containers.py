@@ -27,6 +27,12 @@ def test_ports_are_published_on_this_machine_only() -> None:
     assert all(port.startswith("127.0.0.1:") for port in published), published
 
 
+def test_the_nodes_of_the_compose_file_say_that_clients_need_not_sign() -> None:
+    services = yaml.safe_load((ROOT / "packaging/compose.yaml").read_text())["services"]
+    for node in ("zonemq-1", "zonemq-2", "zonemq-3"):
+        assert services[node]["environment"]["ZONEMQ_AUTH"] == "off"
+
+
 def is_sent(path: str) -> bool:
     """Whether Docker sends a file to the builder: the last pattern decides that matches it."""
     is_sent = True

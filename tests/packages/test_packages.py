@@ -238,6 +238,14 @@ def test_a_node_without_a_key_says_how_to_open_its_console(container):
 
 
 @needs_root
+@pytest.mark.parametrize("command", ["container", "test", "node"])
+def test_the_image_serves_its_network_but_no_browser_under_a_foreign_name(container, command):
+    foreign = "ask '/?Action=ListQueues' -H 'Host: site.example:9324'"
+    told = container(f"{foreign}\n{foreign} -H 'Origin: http://site.example:9324'\n", [command])
+    assert re.findall(r"status: (\d+)", told) == ["200", "403"] and "--host-name" in told, told
+
+
+@needs_root
 def test_the_image_names_its_user_if_the_data_folder_belongs_to_another(container, tmp_path):
     os.chown(tmp_path / "root/data", 0, 0)
     for command in ("container", "node"):
