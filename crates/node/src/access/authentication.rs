@@ -139,7 +139,7 @@ impl Authenticator {
     ) -> Result<CallerClaim, Denied> {
         let needed_key = || self.keyring.needed_key(&self.config);
         if self.requirement.may_be_unknown() || needed_key().is_some() {
-            let caught_up = catch_up(&self.cluster).await;
+            let caught_up = catch_up(&self.cluster, &self.config).await;
             if let Some(key) = needed_key() {
                 return Err(try_again(&format!("this node lacks {key}")));
             }
@@ -321,7 +321,7 @@ impl Authenticator {
         let lookup = || group.read(|state| state.access_keys().get(id).cloned());
         let mut stored = lookup();
         if stored.is_none() || !self.keyring.is_unlocked() {
-            catch_up(group).await?;
+            catch_up(group, &self.config).await?;
             stored = lookup();
         }
         let stored = match stored.filter(|it| it.status == KeyStatus::Active) {
@@ -450,14 +450,14 @@ pub(crate) fn verified_caller(
 }
 
 /// Waits until this node's replica is complete, and has applied the entries that its log holds now. Until then, a node that
-/// has just started may have outdated access keys. Fails after [`CATCH_UP_TIMEOUT`].
-async fn catch_up(group: &Group) -> Result<(), Denied> {
+/// has just started may have outdated access keys. Fails after [`CATCH_UP_TIMEOUT`], or a shorter request timeout.
+async fn catch_up(group: &Group, config: &NodeConfig) -> Result<(), Denied> {
     let had = group.status().last_log_index;
     let applied = group.wait_for(|now| now.copy == CopyState::Complete && now.applied_index >= had);
-    let in_time = timeout(CATCH_UP_TIMEOUT, applied).await;
+    let in_time = timeout(CATCH_UP_TIMEOUT.min(config.request_timeout), applied).await;
     in_time
         .map(drop)
-        .map_err(|_| try_again("this node is catching up"))
+        .map_err(|_| try_again("this node is catching up, or reaches no majority"))
 }
 
 /// Asks the leader for an access key that is not active here; `None` if it does not exist.
