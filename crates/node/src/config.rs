@@ -13,8 +13,7 @@ use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::spread::Spreading;
-use zonemq_queue::state::State;
-use zonemq_raft::{GroupConfig, GroupId, LinkKey};
+use zonemq_raft::{Group, GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
 use zonemq_sqs::shared::Links;
 use zonemq_wal::{Marking, Progress};
@@ -197,14 +196,15 @@ pub enum IfUnrecorded {
 }
 
 impl Authentication {
-    /// Whether signatures are required, given the state of the cluster's own group. Policies apply only if they are.
-    pub(crate) fn requires_signatures(self, cluster: &State) -> bool {
+    /// Whether signatures are required, given this node's replica of the cluster's own group. Policies apply only if they
+    /// are.
+    pub(crate) fn requires_signatures(self, cluster: &Group) -> bool {
         match self {
-            Authentication::AsBootstrapped { asks } => {
-                cluster.access_keys().requires_signatures() || (asks && cluster.is_new())
-            }
             Authentication::Off | Authentication::Advise => false,
-            Authentication::On => true,
+            Authentication::AsBootstrapped(
+                IfUnrecorded::Serve | IfUnrecorded::ServeThisMachine,
+            ) => cluster.read(|state| state.access_keys().requires_signatures()),
+            Authentication::On | Authentication::AsBootstrapped(_) => true,
         }
     }
 }

@@ -23,13 +23,7 @@ pub(crate) struct Requirement {
 
 impl Requirement {
     pub(super) fn holds(&self) -> bool {
-        match self.mode {
-            Authentication::Off | Authentication::Advise => false,
-            Authentication::AsBootstrapped(
-                IfUnrecorded::Serve | IfUnrecorded::ServeThisMachine,
-            ) => self.cluster.read(is_recorded),
-            Authentication::On | Authentication::AsBootstrapped(_) => true,
-        }
+        self.mode.requires_signatures(&self.cluster)
     }
 
     /// Whether the record may be among the entries that a node has yet to apply, after it has joined or restarted.

@@ -81,7 +81,7 @@ impl LeaderService {
     pub(super) async fn add_denials(&self, request: &mut Request) -> Result<(), ProposeError> {
         let cluster = self.cluster_group.as_ref().unwrap_or(&self.group);
         self.ensure_current().await?;
-        if !cluster.read(|state| self.authentication.requires_signatures(state)) {
+        if !self.authentication.requires_signatures(cluster) {
             return Ok(());
         }
         let now = self.group.time().now();
