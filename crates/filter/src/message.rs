@@ -1,12 +1,15 @@
 //! The part of a message that filter policies inspect, indexed by path.
 //!
-//! A topic can have a thousand policies, and a message a list of a hundred thousand values. So the JSON is traversed only
-//! once, and a policy looks up the values of its keys. Paths are stored as a trie of their names, because spelling each
+//! A topic can have a thousand policies, and a message a list of a hundred thousand values. So the JSON is read only once,
+//! and a policy looks up the values of its keys. No tree of JSON values is built, which could take a hundred times the size
+//! of the text. Paths are stored as a trie of their names, because spelling each
 //! one out would take quadratic memory. A dot within a name counts as a level, as it does in a policy.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use serde_json::{Map, Number, Value};
+use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::{Number, Value};
 
 use crate::number::Decimal;
 
@@ -67,46 +70,31 @@ impl Rank<'_> {
 }
 
 impl Message {
-    fn new(members: Map<String, Value>, is_bare: bool) -> Message {
-        let mut message = Message {
+    fn new() -> Message {
+        Message {
             places: vec![Place::Top],
-            is_bare,
             ..Message::default()
-        };
-        for (name, value) in members {
-            let path = message.add_path(TOP, &name);
-            message.top_level.insert(path);
-            message.add(value, path, TOP);
         }
-        message.leaves.sort_unstable_by(|one, other| {
+    }
+
+    /// Adds a JSON text at a path. Returns `false`, and adds no value, if the text is invalid.
+    fn add_json(&mut self, path: usize, text: &str) -> bool {
+        let before = self.leaves.len();
+        let mut parser = serde_json::Deserializer::from_str(text);
+        let result = Part::at(self, path, TOP).deserialize(&mut parser);
+        let is_valid = result.and_then(|()| parser.end()).is_ok();
+        if !is_valid {
+            self.leaves.truncate(before);
+        }
+        is_valid
+    }
+
+    fn sorted(mut self) -> Message {
+        self.leaves.sort_unstable_by(|one, other| {
             let by_rank = || Rank::of(&one.value).cmp(&Rank::of(&other.value));
             one.path.cmp(&other.path).then_with(by_rank)
         });
-        message
-    }
-
-    /// Adds a value with all that it contains. The JSON parser limits the depth of this recursion to 128.
-    fn add(&mut self, value: Value, path: usize, place: usize) {
-        match value {
-            Value::Object(members) => {
-                for (name, value) in members {
-                    let path = self.add_path(path, &name);
-                    self.add(value, path, place);
-                }
-            }
-            Value::Array(elements) => {
-                let list = self.add_place(Place::List(place));
-                for element in elements {
-                    let place = if element.is_object() || element.is_array() {
-                        self.add_place(Place::Element(list))
-                    } else {
-                        place
-                    };
-                    self.add(element, path, place);
-                }
-            }
-            value => self.leaves.push(Leaf { path, place, value }),
-        }
+        self
     }
 
     fn add_place(&mut self, place: Place) -> usize {
@@ -150,12 +138,116 @@ impl Message {
     }
 }
 
+/// The position of the next JSON value in a message. As a visitor, it adds that value with all that it contains.
+struct Part<'m> {
+    message: &'m mut Message,
+    path: usize,
+    place: usize,
+    /// The list of which the value is an element, if any.
+    list: Option<usize>,
+}
+
+impl Part<'_> {
+    fn at(message: &mut Message, path: usize, place: usize) -> Part<'_> {
+        Part {
+            message,
+            path,
+            place,
+            list: None,
+        }
+    }
+
+    #[expect(clippy::unnecessary_wraps, reason = "it is the result of a visit")]
+    fn add_leaf<E>(self, value: impl Into<Value>) -> Result<(), E> {
+        let (path, place, value) = (self.path, self.place, value.into());
+        self.message.leaves.push(Leaf { path, place, value });
+        Ok(())
+    }
+
+    /// The place of what this object or list contains.
+    fn inner_place(&mut self) -> usize {
+        let element = self.list.map(Place::Element);
+        element.map_or(self.place, |it| self.message.add_place(it))
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Part<'_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Part<'_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_unit<E>(self) -> Result<(), E> {
+        self.add_leaf(Value::Null)
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<(), E> {
+        self.add_leaf(value)
+    }
+
+    fn visit_i64<E>(self, value: i64) -> Result<(), E> {
+        self.add_leaf(value)
+    }
+
+    fn visit_u64<E>(self, value: u64) -> Result<(), E> {
+        self.add_leaf(value)
+    }
+
+    fn visit_f64<E>(self, value: f64) -> Result<(), E> {
+        self.add_leaf(value)
+    }
+
+    fn visit_str<E>(self, value: &str) -> Result<(), E> {
+        self.add_leaf(value)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut elements: A) -> Result<(), A::Error> {
+        let place = self.inner_place();
+        let list = Some(self.message.add_place(Place::List(place)));
+        loop {
+            let element = Part::at(self.message, self.path, place);
+            if elements
+                .next_element_seed(Part { list, ..element })?
+                .is_none()
+            {
+                return Ok(());
+            }
+        }
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<(), A::Error> {
+        let (place, message) = (self.inner_place(), self.message);
+        let mut leaves_by_path = BTreeMap::new();
+        while let Some(name) = members.next_key::<String>()? {
+            let (path, first) = (message.add_path(self.path, &name), message.leaves.len());
+            if self.path == TOP {
+                message.top_level.insert(path);
+            }
+            members.next_value_seed(Part::at(message, path, place))?;
+            // Of two members with one name, the last counts. No key has the empty path.
+            if let Some(earlier) = leaves_by_path.insert(path, first..message.leaves.len()) {
+                message.leaves[earlier]
+                    .iter_mut()
+                    .for_each(|it| it.path = TOP);
+            }
+        }
+        Ok(())
+    }
+}
+
 /// The body, if it is a JSON object. Other bodies never match a policy.
 pub fn of_body(body: &str) -> Option<Message> {
-    match serde_json::from_str(body) {
-        Ok(Value::Object(values)) => Some(Message::new(values, false)),
-        Ok(_) | Err(_) => None,
-    }
+    let mut message = Message::new();
+    (body.trim_start().starts_with('{') && message.add_json(TOP, body)).then(|| message.sorted())
 }
 
 /// Message attributes, each with name, data type and text. Lists (`String.Array`) have several values. Binary values
@@ -164,20 +256,27 @@ pub fn of_attributes<'a>(
     attributes: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>,
 ) -> Message {
     let mut attributes = attributes.into_iter().peekable();
-    let is_bare = attributes.peek().is_none();
-    let values = attributes.filter_map(|(name, data_type, text)| {
-        let value = match data_type.split_once('.').unwrap_or((data_type, "")) {
-            ("String", "Array") => match serde_json::from_str(text).ok()? {
-                Value::Array(elements) => Value::Array(elements),
-                _ => return None,
-            },
-            ("String", _) => Value::from(text),
-            ("Number", _) => Value::Number(number(text)?),
-            _ => return None,
+    let mut message = Message::new();
+    message.is_bare = attributes.peek().is_none();
+    for (name, data_type, text) in attributes {
+        let (path, place) = (message.add_path(TOP, name), TOP);
+        let mut add = |value| message.leaves.push(Leaf { path, place, value });
+        let is_added = match data_type.split_once('.').unwrap_or((data_type, "")) {
+            ("String", "Array") => {
+                text.trim_start().starts_with('[') && message.add_json(path, text)
+            }
+            ("String", _) => {
+                add(text.into());
+                true
+            }
+            ("Number", _) => number(text).map(Value::Number).map(add).is_some(),
+            _ => false,
         };
-        Some((name.to_owned(), value))
-    });
-    Message::new(values.collect(), is_bare)
+        if is_added {
+            message.top_level.insert(path);
+        }
+    }
+    message.sorted()
 }
 
 fn number(text: &str) -> Option<Number> {

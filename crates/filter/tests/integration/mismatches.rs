@@ -48,3 +48,14 @@ fn type_is_wrong_only_if_no_rule_of_the_key_accepts_it() {
         assert_eq!(found.map(|it| (it.found, it.needed)), expected, "{rules}");
     }
 }
+
+#[test]
+fn last_of_two_members_with_one_name_counts() {
+    let body = of_body(r#"{"a": {"b": [1], "c": 1}, "a.c": 3, "a": {"b": 2}}"#).expect("an object");
+    let matches = |policy| {
+        let policy = FilterPolicy::parse(policy, Scope::MessageBody);
+        policy.expect("a policy").matches(&body)
+    };
+    assert!(matches(r#"{"a": {"b": [2], "c": [3]}}"#));
+    assert!(!matches(r#"{"a": {"b": [1]}}"#) && !matches(r#"{"a": {"c": [1]}}"#));
+}

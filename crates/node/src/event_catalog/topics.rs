@@ -281,9 +281,9 @@ pub(crate) async fn recipients_in(
     event: &TestMessage,
 ) -> Option<Vec<String>> {
     let (topic, content) = (event.topic.key(), event.content());
-    let state = replica.group.read(Clone::clone);
+    let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
     let evaluate = move || state.recipients_of(&topic, &content);
-    let recipients = replica.filters.on_another_thread(evaluate).await??;
+    let recipients = replica.filters.on_another_thread(bytes, evaluate).await??;
     Some(recipients.iter().map(ToString::to_string).collect())
 }
 
@@ -292,9 +292,9 @@ pub(crate) async fn omissions_in(
     event: &TestMessage,
 ) -> BTreeMap<String, String> {
     let (topic, content) = (event.topic.key(), event.content());
-    let state = replica.group.read(Clone::clone);
+    let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
     let evaluate = move || state.omissions_of(&topic, &content);
-    let omissions = replica.filters.on_another_thread(evaluate).await;
+    let omissions = replica.filters.on_another_thread(bytes, evaluate).await;
     let omissions = omissions.into_iter().flatten();
     omissions
         .map(|(id, why)| (id.to_string(), why.to_string()))

@@ -17,7 +17,9 @@ use zonemq_queue::topics::filters::{FilterResults, Omissions, TopicFilters};
 use zonemq_world::{AnyWorld, World};
 
 /// The most evaluations on other threads at one time. The limit leaves processors and memory to other requests.
-const MAX_CONCURRENT: usize = 4;
+const MAX_CONCURRENT: u32 = 4;
+/// An evaluation counts once for each time that its messages have this size. Their index takes up to 24 times as much.
+const BYTES_PER_PERMIT: usize = 256 << 10;
 /// An evaluation stays on the thread of its request up to this cost: the bytes of its messages, times the comparisons of the
 /// policies. That is a millisecond at worst, and usually less than a change of threads takes.
 const MAX_INLINE_COST: usize = 1 << 17;
@@ -68,7 +70,7 @@ impl FilterEvaluator {
     pub(crate) fn new(world: &AnyWorld) -> FilterEvaluator {
         FilterEvaluator {
             world: world.clone(),
-            threads: Arc::new(Semaphore::new(MAX_CONCURRENT)),
+            threads: Arc::new(Semaphore::new(MAX_CONCURRENT as usize)),
             reasons: Arc::default(),
             gate: Arc::default(),
         }
@@ -90,25 +92,33 @@ impl FilterEvaluator {
         messages: &[Publication],
     ) -> Option<FilterResults> {
         let sizes = messages.iter().map(|it| it.message.content.size_bytes());
-        let cost = (PARSING_COST + filters.comparisons()).saturating_mul(sizes.sum());
+        let bytes = sizes.sum();
+        let cost = (PARSING_COST + filters.comparisons()).saturating_mul(bytes);
         let (results, omissions) = if cost <= MAX_INLINE_COST {
             filters.evaluate(messages, || false)?
         } else {
             // The receiver is dropped with this future, so an evaluation ends when its request is given up.
             let ((caller, _waiting), messages) = (oneshot::channel::<()>(), messages.to_vec());
             let evaluate = move || filters.evaluate(&messages, || caller.is_closed());
-            self.on_another_thread(evaluate).await??
+            self.on_another_thread(bytes, evaluate).await??
         };
         self.reasons.lock().add(request, omissions);
         Some(results)
     }
 
-    /// Runs work that evaluates policies outside of the threads that serve requests. `None` if the node is stopping.
+    /// Runs work that evaluates policies for messages of this size, outside of the threads that serve requests. `None` if
+    /// the node is stopping.
     pub(crate) async fn on_another_thread<T: Send + 'static>(
         &self,
+        bytes: usize,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
-        let permit = self.threads.clone().acquire_owned().await.ok()?;
+        let count = u32::try_from(bytes.div_ceil(BYTES_PER_PERMIT)).unwrap_or(u32::MAX);
+        let permit = self
+            .threads
+            .clone()
+            .acquire_many_owned(count.clamp(1, MAX_CONCURRENT));
+        let permit = permit.await.ok()?;
         // The thread holds the permit, since it goes on if this future is dropped.
         let (result, _permit) = self.world.compute(move || (work(), permit)).await?;
         Some(result)
