@@ -4,5 +4,6 @@ pub mod access_policy;
 pub mod attributes;
 pub(crate) mod catalog;
 pub(crate) mod entry;
+mod guarded;
 mod lifecycle;
 pub mod withdrawn_grants;

@@ -37,8 +37,8 @@ async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Document
     let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
     let (mut topics, mut queues) = (
-        Vec::from_iter(topics.into_iter().flatten()),
-        Vec::from_iter(queues.into_iter().flatten()),
+        topics.into_iter().flatten().collect::<Vec<_>>(),
+        queues.into_iter().flatten().collect::<Vec<_>>(),
     );
     topics.sort_by(|one, other| one.key.cmp(&other.key));
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));

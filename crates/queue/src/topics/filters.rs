@@ -15,9 +15,8 @@ use serde::{Deserialize, Serialize};
 use zonemq_filter::{Message, of_attributes, of_body};
 
 use crate::cluster::rules::RulesVersion;
-use crate::ids::{SubscriptionId, TopicKey};
+use crate::ids::SubscriptionId;
 use crate::message::{AttributeContent, Content};
-use crate::state::State;
 use crate::topics::command::Publication;
 use crate::topics::omission::Omission;
 use crate::topics::subscription::{Filter, FilterScope, Subscription};
@@ -41,20 +40,20 @@ pub struct FilterResults {
 /// Why filter policies have rejected one message, by subscription.
 pub type Omissions = BTreeMap<SubscriptionId, Omission>;
 
-impl State {
-    /// The filter policies of a topic. `None` if it has none, or does not exist.
-    pub fn filters_of(&self, topic: &TopicKey) -> Option<TopicFilters> {
-        let all = self.topics.subscriptions_to(topic);
+impl TopicFilters {
+    /// The subscriptions among these that have a filter policy. `None` if there are none.
+    pub(super) fn among<'s>(
+        all: impl Iterator<Item = (SubscriptionId, &'s Arc<Subscription>)>,
+        rules: RulesVersion,
+    ) -> Option<TopicFilters> {
         let filtered = all.filter(|(_, it)| it.filter.is_some());
         let subscriptions: Vec<_> = filtered.map(|(id, it)| (id, Arc::clone(it))).collect();
         (!subscriptions.is_empty()).then_some(TopicFilters {
-            rules: self.cluster.rules,
+            rules,
             subscriptions,
         })
     }
-}
 
-impl TopicFilters {
     fn iter(&self) -> impl Iterator<Item = (SubscriptionId, &Filter)> {
         let all = self.subscriptions.iter();
         all.filter_map(|(id, it)| Some((*id, it.filter.as_ref()?)))

@@ -16,7 +16,7 @@ use crate::queues::attributes::FifoAttributes;
 use crate::state::{Context, State};
 use crate::topics::command::{Part, Publication, TopicError};
 use crate::topics::fan_out::FanOut;
-use crate::topics::filters::{FilterResults, FilterView, Omissions};
+use crate::topics::filters::{FilterResults, FilterView, Omissions, TopicFilters};
 use crate::topics::omission::Omission;
 use crate::topics::published::{Published, Recipient};
 use crate::topics::report::{CopyResult, Publish, Rejection};
@@ -123,6 +123,11 @@ impl State {
             sent.push(Ok(accepted));
         }
         Ok(Outcome::Sent(sent))
+    }
+
+    /// The filter policies of a topic. `None` if it has none, or does not exist.
+    pub fn filters_of(&self, topic: &TopicKey) -> Option<TopicFilters> {
+        TopicFilters::among(self.topics.subscriptions_to(topic), self.cluster.rules)
     }
 
     /// The results of the topic's filter policies, or `None` if no policy applies to any message. Fails if the leader has
