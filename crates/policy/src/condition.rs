@@ -99,6 +99,15 @@ impl Condition {
         })
     }
 
+    /// Whether the condition is about where, when or how a request is made, so that one caller can meet it and fail it.
+    pub(crate) fn is_circumstantial(&self) -> bool {
+        use ConditionKey::{CurrentTime, EpochTime, Referer, SecureTransport, SourceIp, UserAgent};
+        matches!(
+            self.key,
+            Some(SourceIp | SecureTransport | UserAgent | Referer | CurrentTime | EpochTime)
+        )
+    }
+
     /// Whether the condition holds for a request with these condition keys.
     pub(crate) fn holds(&self, request: Values<'_>) -> bool {
         let value = self.key.as_ref().and_then(request.context);

@@ -212,6 +212,22 @@ impl Policy {
         }))
     }
 
+    /// Whether an `Allow` could apply to this request if any user of the account made it, from anywhere and at any time.
+    pub fn could_allow(&self, account: &str, request: &Request<'_>) -> bool {
+        let action = request.action.to_ascii_lowercase();
+        let values = Values {
+            context: request.context,
+            applies_defaults: self.age == Age::Current,
+        };
+        self.statements.iter().any(|it| {
+            let mut conditions = it.conditions.iter();
+            it.effect == Effect::Allow
+                && it.principals.names_anybody_of(account)
+                && it.covers(&action, request.resource, values)
+                && conditions.all(|it| it.is_circumstantial() || it.holds(values))
+        })
+    }
+
     fn evaluate_as_given(&self, request: &Request<'_>) -> Decision {
         let mut decision = Decision::Nothing;
         let action = request.action.to_ascii_lowercase();

@@ -63,6 +63,19 @@ impl MatchList<Principal> {
         }
     }
 
+    /// Whether the element refers to this account, or to any of its users.
+    pub(crate) fn names_anybody_of(&self, account: &str) -> bool {
+        let MatchList::These(these) = self else {
+            return true;
+        };
+        these.iter().any(|it| match it {
+            Principal::Everybody => true,
+            Principal::Account(named) => named == account,
+            Principal::User(arn) => arn.split(':').nth(4) == Some(account),
+            Principal::Service(_) | Principal::Elsewhere => false,
+        })
+    }
+
     /// The number of different principals.
     pub(crate) fn count(&self) -> usize {
         let (MatchList::These(these) | MatchList::AllBut(these)) = self;

@@ -94,6 +94,11 @@ impl Statement {
 
     /// Whether the statement applies to this action (in lower case) on this resource, and its conditions hold.
     pub(crate) fn is_about(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
+        self.covers(action, resource, request) && self.conditions.iter().all(|it| it.holds(request))
+    }
+
+    /// Like [`is_about`](Self::is_about), whatever the conditions say.
+    pub(crate) fn covers(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
         let is_resource = |wanted: &String| {
             if !wanted.contains("${") {
                 return partition::either(resource, |arn| is_like(arn, wanted));
@@ -101,10 +106,7 @@ impl Statement {
             let wanted = request.pattern(wanted);
             wanted.is_some_and(|wanted| partition::either(resource, |arn| wanted.matches(arn)))
         };
-        let mut conditions = self.conditions.iter();
-        self.actions.has(|pattern| is_like(action, pattern))
-            && self.resources.has(is_resource)
-            && conditions.all(|condition| condition.holds(request))
+        self.actions.has(|pattern| is_like(action, pattern)) && self.resources.has(is_resource)
     }
 }
 

@@ -12,6 +12,7 @@ use zonemq_queue::topics::command::TopicError;
 use zonemq_raft::ProposeError;
 
 use super::service::LeaderService;
+use crate::policies::authorizer::deliveries::Delivery;
 
 /// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
 /// They will be slow too, and the publish could time out although it is stored.
@@ -87,7 +88,12 @@ impl LeaderService {
         let now = self.group.time().now();
         self.group.read(|state| {
             for (topic, queue) in state.guarded_deliveries(&request.command) {
-                if self.authorizer.denies_delivery(state, topic, queue, now) {
+                if self.authorizer.denies_delivery(&Delivery {
+                    state,
+                    topic,
+                    queue,
+                    now,
+                }) {
                     let denied = &mut request.decisions.get_or_insert_default().denied;
                     denied
                         .entry(topic.clone())

@@ -6,7 +6,7 @@
 //! repair a policy. The leader evaluates policies, since it has the newest ones. If signatures are not required, none
 //! applies.
 
-mod deliveries;
+pub(crate) mod deliveries;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
@@ -22,6 +22,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 
+use self::deliveries::Delivery;
 use super::condition_keys::{RequestContext, arn};
 use super::requested_actions::{RequestedAction, requested_actions};
 
@@ -154,7 +155,14 @@ impl Authorizer {
         };
         for requested in requested_actions(state, by, command) {
             let action = display_name(&requested.action);
-            let allows = |(topic, queue)| self.allows_delivery(state, topic, queue, now);
+            let allows = |(topic, queue)| {
+                self.allows_delivery(&Delivery {
+                    state,
+                    topic,
+                    queue,
+                    now,
+                })
+            };
             let why = match self.decide(&requested, &context, key_policy).0 {
                 Decision::Allowed => continue,
                 _ if requested.delivery.is_some_and(allows) => continue,

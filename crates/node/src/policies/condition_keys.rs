@@ -184,7 +184,7 @@ pub(super) fn delivery_value(
 }
 
 /// Values that do not depend on the caller.
-pub(super) fn common_value(
+fn common_value(
     state: &State,
     requested: &RequestedAction<'_>,
     now: Millis,

@@ -35,8 +35,14 @@ fn are_stopped(policies: &[Vec<&Value>]) -> [bool; 2] {
         apply(&mut state, [Command::SetQueueAttributes { queue, changes }]);
     }
     let authorizer = Authorizer::default();
-    [OWNER, STRANGER]
-        .map(|it| authorizer.denies_delivery(&state, &topic_of(it), &queue(), Millis(1)))
+    [OWNER, STRANGER].map(|account| {
+        authorizer.denies_delivery(&Delivery {
+            state: &state,
+            topic: &topic_of(account),
+            queue: &queue(),
+            now: Millis(1),
+        })
+    })
 }
 
 #[test]
@@ -62,6 +68,32 @@ fn topic_is_stopped_by_a_deny_or_a_withdrawn_allow_and_by_nothing_else() {
     ] {
         assert_eq!(are_stopped(&policies), expected, "{policies:?}");
     }
+}
+
+#[test]
+fn topic_is_stopped_when_its_account_loses_any_kind_of_permission_to_send() {
+    let (user, no_condition) = (format!("arn:aws:iam::{STRANGER}:user/b"), &json!({}));
+    let (account, anybody) = (&json!({"AWS": STRANGER}), &json!("*"));
+    let from_office = json!({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}});
+    let of_account = json!({"StringEquals": {"aws:PrincipalAccount": STRANGER}});
+    let deny = &statement("Deny", account, no_condition);
+    let of_own_topic = json!({"ArnEquals": {"aws:SourceArn": topic().arn()}});
+    let other = &statement("Allow", anybody, &of_own_topic);
+    for grant in &[
+        statement("Allow", &json!({"AWS": user}), no_condition),
+        statement("Allow", account, &from_office),
+        statement("Allow", anybody, &of_account),
+    ] {
+        for (policies, expected) in [
+            (vec![vec![grant], vec![other]], [false, true]),
+            (vec![vec![grant], vec![grant, deny]], [false, true]),
+            (vec![vec![grant], vec![other], vec![grant]], [true, false]),
+        ] {
+            assert_eq!(are_stopped(&policies), expected, "{policies:?}");
+        }
+    }
+    let unrelated = &statement("Allow", &json!({"AWS": "333333333333"}), no_condition);
+    assert_eq!(are_stopped(&[vec![other], vec![unrelated]]), [true, false]);
 }
 
 #[test]
