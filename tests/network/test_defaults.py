@@ -195,6 +195,7 @@ def test_a_router_does_not_open_a_node_on_loopback_to_other_machines_without_aut
         ):
             status, text = ask(LIST, ROUTER)
             assert (status, "--auth off" in text) == (expected, expected == 403)
+            assert ask("/metrics", ROUTER)[0] == expected
             assert machine.curl(f"http://127.0.0.1:{ROUTER}{LIST}") == 200
 
 

@@ -166,7 +166,7 @@ impl Authenticator {
     }
 
     /// Keeps a router on a network from opening a node that needs no signatures only because it listens on loopback.
-    fn check_routed(&self, head: &Request<Bytes>) -> Result<(), Denied> {
+    pub(super) fn check_routed<B>(&self, head: &Request<B>) -> Result<(), Denied> {
         if self.requirement.mode == Authentication::AsBootstrapped(IfUnrecorded::ServeThisMachine)
             && head.extensions().get::<RoutedFromNetwork>().is_some()
         {

@@ -209,7 +209,9 @@ async fn check_monitoring(
 ) -> Result<Request<Body>, String> {
     let (config, authenticator) = (&node.config, &node.authenticator);
     let (headers, ip) = (request.headers(), caller.ip().to_canonical());
-    if (config.metrics_from.is_empty() && !authenticator.requires_signatures())
+    let is_open =
+        !authenticator.requires_signatures() && authenticator.check_routed(&request).is_ok();
+    if (is_open && config.metrics_from.is_empty())
         || authenticator
             .console
             .is_read(request.method(), headers, authenticator.now())
