@@ -75,14 +75,14 @@ impl From<HostError> for StartError {
 pub enum UnsafeSettings {
     /// Other machines can connect, and nothing says whether they must sign.
     #[error(
-        "this node listens on a network, and its cluster does not require signatures. Start it with --auth on and a \
+        "this node listens on a network, and would accept requests without a signature. Start it with --auth on and a \
          --cluster-key, or with --auth off if anybody who reaches it may use all queues. The variable is ZONEMQ_AUTH"
     )]
     Unauthenticated,
     /// No key of the node decrypts its data.
     #[error(
-        "this node lacks {0}: name its file with --cluster-key. If that key is lost for good, start the node with \
-         --cluster-key-lost: encrypted messages then cannot be received, and new ones are not encrypted"
+        "this node lacks {0}: name its file with --cluster-key. If that key is lost for good, start all nodes with \
+         --cluster-key-lost and a new --cluster-key: encrypted messages then cannot be received, and new ones are not encrypted"
     )]
     MissingKey(MissingKey),
 }

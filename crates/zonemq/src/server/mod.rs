@@ -92,6 +92,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         ));
     }
     let keys = peer_keys::read_all(&args)?;
+    check_key_is_named(&args, &keys).map_err(Failure::usage)?;
     let read_kms_keys = |file| read_secret(file, "for --kms-keys", KmsKeys::parse);
     let mut keys = Keys {
         links: peer_keys::for_links(&keys, &args, &me)?,
@@ -204,17 +205,25 @@ fn authentication(args: &NodeArgs, me: &Member, has_key: bool) -> Authentication
     }
 }
 
-/// Refuses the start before anything is written, if the node has no key with which its data could prove the settings safe.
-fn check_keyless(args: &NodeArgs, me: &Member, keys: &Keys) -> Result<(), UnsafeSettings> {
-    if !keys.cluster.is_empty() || own_key_file(&args.data).exists() {
-        return Ok(());
-    }
-    if let fingerprint @ Some(_) = last_key(&args.data)
+/// Refuses the start if the data has a key, and the node has none. Other checks would advise creating one, which could
+/// overwrite its file.
+fn check_key_is_named(args: &NodeArgs, keys: &[LinkKey]) -> Result<(), UnsafeSettings> {
+    if peer_keys::cluster_keys(keys).next().is_none()
+        && !own_key_file(&args.data).exists()
         && !args.cluster_key_lost
+        && let fingerprint @ Some(_) = last_key(&args.data)
     {
         return Err(UnsafeSettings::MissingKey(MissingKey { fingerprint }));
     }
-    if authentication(args, me, false) == Authentication::AsBootstrapped(IfUnrecorded::Stop) {
+    Ok(())
+}
+
+/// Refuses the start before anything is written, if the node has no key with which its data could prove the settings safe.
+fn check_keyless(args: &NodeArgs, me: &Member, keys: &Keys) -> Result<(), UnsafeSettings> {
+    if keys.cluster.is_empty()
+        && !own_key_file(&args.data).exists()
+        && authentication(args, me, false) == Authentication::AsBootstrapped(IfUnrecorded::Stop)
+    {
         return Err(UnsafeSettings::Unauthenticated);
     }
     Ok(())
