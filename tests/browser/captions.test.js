@@ -140,22 +140,22 @@ test("the details say why a vote was refused, why an entry is not committed, and
   const message = steps[5].ballots.find(({ from, to }) => from === 4 && to === 1);
   assert.match(
     said(6, { message }),
-    /^n2 refuses: its own log ends with entry 24 of term 1, and that of n5 with entry 23/,
+    /^n2 refuses: its own log ends with entry 25 of term 1, and that of n5 with entry 24/,
   );
   assert.match(
-    said(4, { node: 0, index: 24 }),
+    said(4, { node: 0, index: 25 }),
     /not committed: it is on the disks of only 2 of 5 voters/,
   );
   assert.match(
-    said(12, { node: 0, index: 24 }),
+    said(12, { node: 0, index: 25 }),
     /a quorum has it, but it is of term 1, and n1 leads in term 3/,
   );
   assert.match(
     said(12, { node: 4 }),
-    /from that of n1, n2, n3 at entry 24: it has one of term 2, against one of term 1/,
+    /from that of n1, n2, n3 at entry 25: it has one of term 2, against one of term 1/,
   );
   const { fields } = explain(steps[3], { node: 0 }, steps[3].end);
-  assert.deepEqual(fields.at(-1), ["matchIndex", "n2: 24, n3: 23, n4: 23, n5: 23"]);
+  assert.deepEqual(fields.at(-1), ["matchIndex", "n2: 25, n3: 24, n4: 24, n5: 24"]);
 });
 
 test("captions number entries from 1, as do the texts of the simulator outside of quotes", async () => {
