@@ -34,10 +34,11 @@ impl Server {
 
     pub(crate) fn carry_out(&mut self, command: Command) -> Reply {
         self.requests += 1;
-        let batch = Batch {
+        let mut batch = Batch {
             nonce: u128::from(self.requests) << 64,
             ..testing::batch(self.now, self.requests, command)
         };
+        self.logged.evaluate_filters(&mut batch.requests[0]);
         self.logged.apply(&batch).0.remove(0)
     }
 
