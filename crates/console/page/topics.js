@@ -122,7 +122,7 @@ function drawRow(row, subscriber) {
   const letters =
     subscriber.dead_lettered > 0 ? ` (${countOf(subscriber.dead_lettered)} so far)` : "";
   const duplicates =
-    subscriber.duplicate > 0 && `duplicates dropped: ${countOf(subscriber.duplicate)}`;
+    subscriber.duplicate > 0 && `duplicates for this queue: ${countOf(subscriber.duplicate)}`;
   say(
     settings,
     [raw && "raw delivery", dead && `dead letters go to ${dead}${letters}`, duplicates]
