@@ -22,7 +22,6 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 
-use self::deliveries::Delivery;
 use super::condition_keys::{RequestContext, arn};
 use super::requested_actions::{RequestedAction, requested_actions};
 
@@ -155,14 +154,7 @@ impl Authorizer {
         };
         for requested in requested_actions(state, by, command) {
             let action = display_name(&requested.action);
-            let allows = |(topic, queue)| {
-                self.allows_delivery(&Delivery {
-                    state,
-                    topic,
-                    queue,
-                    now,
-                })
-            };
+            let allows = |(topic, queue)| self.allows_topic(state, topic, queue, now);
             let why = match self.decide(&requested, &context, key_policy).0 {
                 Decision::Allowed => continue,
                 _ if requested.delivery.is_some_and(allows) => continue,

@@ -64,8 +64,20 @@ impl Authorizer {
         self.read(Kind::Resource, state.queue_policy(queue)??, age)
     }
 
-    /// Whether the policy of the queue allows the topic to send to it.
-    pub(super) fn allows_delivery(&self, delivery: &Delivery<'_>) -> bool {
+    /// Whether the policy of a queue allows a topic to send to it.
+    pub(super) fn allows_topic(
+        &self,
+        state: &State,
+        topic: &TopicKey,
+        queue: &QueueKey,
+        now: Millis,
+    ) -> bool {
+        let delivery = &Delivery {
+            state,
+            topic,
+            queue,
+            now,
+        };
         let decision = self
             .policy_for(delivery)
             .map(|it| delivery.decision_of(&it));

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::policies::authorizer::deliveries::Delivery;
 
 const STRANGER: &str = "222222222222";
 
