@@ -349,7 +349,7 @@ describe("lessons", () => {
         if (told !== undefined) assert.match(story, told);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
         if (lesson === "#old-term" && number === steps)
-          assert.equal(await page.locator(".lesson > .played .entry[data-index='24']").count(), 5);
+          assert.equal(await page.locator(".lesson > .played .entry[data-index='25']").count(), 5);
         if (number < steps) await next(page);
       }
       if (lesson.slice(1) in CONTRASTS) {
