@@ -182,16 +182,16 @@ pub enum Authentication {
     AsBootstrapped(IfUnrecorded),
 }
 
-/// What a node does if neither its options nor its cluster say whether requests must be signed.
+/// The behaviour of a node if neither its options nor its cluster say whether requests must be signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfUnrecorded {
-    /// It accepts unsigned requests from whoever reaches it.
+    /// The node accepts unsigned requests from whoever reaches it.
     Serve,
-    /// It accepts unsigned requests, but none that a router passes on for another machine.
+    /// The node accepts unsigned requests, but none that a router passes on for another machine.
     ServeThisMachine,
-    /// It makes a new cluster require signatures, and stops in any other.
+    /// The node makes a new cluster require signatures, and stops in any other.
     RecordOrStop,
-    /// It stops.
+    /// The node stops.
     Stop,
 }
 

@@ -79,7 +79,7 @@ pub struct Request {
     /// it according to its free memory. It is stored beside the request, since rules 14.
     #[serde(skip)]
     pub max_bytes: Option<u32>,
-    /// What the leader has decided about published messages, if anything. It is stored beside the request, since rules 17.
+    /// The leader's decisions about published messages, if any. They are stored beside the request, since rules 17.
     #[serde(skip)]
     pub decisions: Option<Box<Decisions>>,
     /// The command itself.

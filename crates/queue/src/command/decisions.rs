@@ -1,4 +1,4 @@
-//! What the leader decides about published messages before it proposes a request, because the state machine cannot.
+//! The decisions about published messages that the leader makes before it proposes a request, because the state machine cannot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
