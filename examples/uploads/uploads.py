@@ -1,40 +1,45 @@
-"""A worker that counts the bytes that each customer has uploaded: see docs/emulators.md.
+"""A function that counts the bytes that each customer has uploaded: see docs/emulators.md.
 
-`count` has a bug, which `zonemq with --chaos` finds. `count_once` is its correction.
+The handler `count` has a bug, which `zonemq with --chaos` finds. `count_once` is its correction.
 """
 
 import contextlib
 import json
-from collections.abc import Callable
+from collections.abc import Iterator
 from typing import Any
 
-Count = Callable[[Any, str, int], None]
+import boto3
+from botocore.config import Config
+
+# The queue repeats a call that has failed.
+table = boto3.resource("dynamodb", config=Config(retries={"total_max_attempts": 1})).Table("usage")
 
 
-def work(sqs: Any, queue: str, table: Any, count: Count) -> None:
-    """Handles the events of the bucket until none has come for two seconds."""
-    while messages := sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=2).get("Messages"):
+def uploads_in(event: dict[str, Any]) -> Iterator[tuple[str, int]]:
+    """The key and the size of each upload."""
+    for message in event["Records"]:
         # The test event of a new notification has no records.
-        for record in json.loads(messages[0]["Body"]).get("Records", []):
-            count(table, record["s3"]["object"]["key"], record["s3"]["object"]["size"])
-        sqs.delete_message(QueueUrl=queue, ReceiptHandle=messages[0]["ReceiptHandle"])
+        for record in json.loads(message["body"]).get("Records", []):
+            yield record["s3"]["object"]["key"], record["s3"]["object"]["size"]
 
 
-def count(table: Any, key: str, size: int) -> None:
+def count(event: dict[str, Any], _context: object) -> None:
     """Adds an upload to its customer, again for each delivery of its event."""
-    table.update_item(
-        Key={"customer": key.split("/", maxsplit=1)[0]},
-        UpdateExpression="ADD stored_bytes :size",
-        ExpressionAttributeValues={":size": size},
-    )
-
-
-def count_once(table: Any, key: str, size: int) -> None:
-    """Remembers the upload in the same write, and skips it if it is known."""
-    with contextlib.suppress(table.meta.client.exceptions.ConditionalCheckFailedException):
+    for key, size in uploads_in(event):
         table.update_item(
-            Key={"customer": key.split("/", maxsplit=1)[0]},
-            UpdateExpression="ADD stored_bytes :size, counted :keys",
-            ConditionExpression="NOT contains(counted, :key)",
-            ExpressionAttributeValues={":size": size, ":key": key, ":keys": {key}},
+            Key={"customer": key.partition("/")[0]},
+            UpdateExpression="ADD stored_bytes :size",
+            ExpressionAttributeValues={":size": size},
         )
+
+
+def count_once(event: dict[str, Any], _context: object) -> None:
+    """Remembers the upload in the same write, and skips it if it is known."""
+    for key, size in uploads_in(event):
+        with contextlib.suppress(table.meta.client.exceptions.ConditionalCheckFailedException):
+            table.update_item(
+                Key={"customer": key.partition("/")[0]},
+                UpdateExpression="ADD stored_bytes :size, counted :keys",
+                ConditionExpression="NOT contains(counted, :key)",
+                ExpressionAttributeValues={":size": size, ":key": key, ":keys": {key}},
+            )

@@ -1,18 +1,29 @@
 """A server with MiniStack, and the clients of an application."""
 
 import functools
+import io
 import json
 import os
 import pathlib
 import subprocess
 import time
 import urllib.request
+import zipfile
 
 import boto3
 
 PROGRAM = os.environ["ZONEMQ_BIN"]
 DEADLINE_SECONDS = 120
 WITH_MINISTACK = ["--other-services", "ministack"]
+# A function that sends each record of its event to the queue `seen`.
+FORWARD = """
+import boto3, json
+sqs = boto3.client("sqs")
+def handler(event, context):
+    url = sqs.get_queue_url(QueueName="seen")["QueueUrl"]
+    for record in event["Records"]:
+        sqs.send_message(QueueUrl=url, MessageBody=json.dumps(record))
+"""
 
 
 def eventually(condition):
@@ -21,6 +32,27 @@ def eventually(condition):
         assert time.monotonic() < deadline
         time.sleep(0.05)
     return result
+
+
+def resource(kind, **properties):
+    return {"Type": f"AWS::{kind}", "Properties": properties}
+
+
+def arn_of(logical_id):
+    return {"Fn::GetAtt": [logical_id, "Arn"]}
+
+
+def under_with(options, *command, **variables):
+    """Returns the exit code of `zonemq with`, and all that it has printed."""
+    done = subprocess.run(
+        [PROGRAM, "with", *WITH_MINISTACK, *options, "--", *command],
+        check=False,
+        cwd=pathlib.Path(__file__).parent,
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+    )
+    return done.returncode, done.stdout + done.stderr
 
 
 def processes_in(folder):
@@ -52,7 +84,7 @@ class Server:
             )
         line = self.process.stdout.readline()
         assert line, self._errors.read_text()
-        self.endpoint = json.loads(line)["endpoint"]
+        self.endpoint, self.data = (json.loads(line)[it] for it in ("endpoint", "data"))
 
     def __enter__(self):
         return self
@@ -63,8 +95,11 @@ class Server:
     def reset(self, query=""):
         urllib.request.urlopen(f"{self.endpoint}/admin/reset?{query}", b"").close()
 
+    def printed(self):
+        return self._errors.read_text()
+
     def new_warnings(self):
-        lines = [it for it in self._errors.read_text().splitlines() if "warning" in it]
+        lines = [it for it in self.printed().splitlines() if "warning" in it]
         new, self._seen = lines[self._seen :], len(lines)
         return new
 
@@ -106,14 +141,63 @@ class Application:
             Bucket=name, NotificationConfiguration={f"{kind}Configurations": [rule]}
         )
 
-    def deploy(self, resources, verb="create", **others):
-        template = json.dumps({"Resources": resources, **others})
-        getattr(self.cloudformation, f"{verb}_stack")(StackName="shop", TemplateBody=template)
-        self.wait_for_stack(verb)
+    @property
+    def functions(self):
+        return getattr(self, "lambda")
 
-    def wait_for_stack(self, verb):
-        waiter = self.cloudformation.get_waiter(f"stack_{verb}_complete")
-        waiter.wait(StackName="shop", WaiterConfig={"Delay": 0.05, "MaxAttempts": 2000})
+    def function(self, name, code=FORWARD, **settings):
+        """Creates a function, and returns its ARN."""
+        with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
+            archive.writestr("index.py", code)
+        settings = {"Runtime": "python3.13", "Handler": "index.handler", "Timeout": 30} | settings
+        return self.functions.create_function(
+            FunctionName=name, Role=self.role, Code={"ZipFile": packed.getvalue()}, **settings
+        )["FunctionArn"]
+
+    def deploy(self, resources, verb="create", stack="shop", **others):
+        """Returns the outputs."""
+        self._change(resources, verb, stack, others)
+        described = self.at_rest(stack)
+        assert described["StackStatus"] == f"{verb.upper()}_COMPLETE", self._reasons(stack)
+        return {it["OutputKey"]: it["OutputValue"] for it in described.get("Outputs", [])}
+
+    def fails_to_deploy(self, resources, verb="create", stack="shop"):
+        """Returns the reasons in the events of a stack that was rolled back."""
+        self._change(resources, verb, stack, {})
+        assert self.at_rest(stack)["StackStatus"].endswith("ROLLBACK_COMPLETE")
+        return self._reasons(stack)
+
+    def destroy(self, stack="shop"):
+        self.cloudformation.delete_stack(StackName=stack)
+        waiter = self.cloudformation.get_waiter("stack_delete_complete")
+        waiter.wait(StackName=stack, WaiterConfig={"Delay": 0.05, "MaxAttempts": 2000})
+
+    def at_rest(self, stack):
+        def described():
+            (found,) = self.cloudformation.describe_stacks(StackName=stack)["Stacks"]
+            return not found["StackStatus"].endswith("IN_PROGRESS") and found
+
+        return eventually(described)
+
+    def _change(self, resources, verb, stack, others):
+        template = json.dumps({"Resources": resources, **others})
+        change = getattr(self.cloudformation, f"{verb}_stack")
+        change(StackName=stack, TemplateBody=template)
+
+    def _reasons(self, stack):
+        events = self.cloudformation.describe_stack_events(StackName=stack)["StackEvents"]
+        failed = (it for it in events if it["ResourceStatus"].endswith("FAILED"))
+        return " ".join(it["ResourceStatusReason"] for it in failed)
+
+    def names(self):
+        """Those of all queues and topics."""
+        queues = self.sqs.list_queues().get("QueueUrls", [])
+        topics = [it["TopicArn"] for it in self.sns.list_topics()["Topics"]]
+        return sorted(it.split("/")[-1].split(":")[-1] for it in queues + topics)
+
+    def is_empty(self, queue):
+        counts = self.attributes(queue)
+        return {counts[f"ApproximateNumberOfMessages{it}"] for it in ("", "NotVisible")} == {"0"}
 
     def attributes(self, queue):
         found = self.sqs.get_queue_attributes(QueueUrl=self.url(queue), AttributeNames=["All"])

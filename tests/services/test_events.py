@@ -1,13 +1,11 @@
 """Events of MiniStack's services reach zonemq's queues and topics, once in a run without faults."""
 
-import contextlib
 import datetime
 import json
-import urllib.error
 import urllib.request
 
 import pytest
-from application import eventually, key_of
+from application import eventually, key_of, resource
 
 
 def target_of(app, kind):
@@ -23,15 +21,6 @@ def put_events(app, *orders):
     for order in orders:
         entry = {"Source": "shop", "DetailType": "order", "Detail": json.dumps({"order": order})}
         app.events.put_events(Entries=[entry])
-
-
-def run_task(app, resource, parameters):
-    task = {"Type": "Task", "Resource": f"arn:aws:states:::{resource}", "End": True}
-    definition = {"StartAt": "Tell", "States": {"Tell": task | {"Parameters": parameters}}}
-    machine = app.stepfunctions.create_state_machine(
-        name="tell", definition=json.dumps(definition), roleArn=app.role
-    )
-    app.stepfunctions.start_execution(stateMachineArn=machine["stateMachineArn"])
 
 
 @pytest.mark.parametrize("kind", ["queue", "topic"])
@@ -62,39 +51,6 @@ def test_a_schedule_reaches_a_queue_that_was_created_after_it(anywhere):
     assert app.events_in("work") == [{"report": "due"}]
 
 
-def test_a_task_sends_its_message_with_its_attributes(anywhere):
-    anywhere.queue("work")
-    attributes = {"size": {"DataType": "Number", "StringValue": "42"}}
-    message = {"MessageBody": "shoes", "MessageAttributes": attributes}
-    run_task(anywhere, "sqs:sendMessage", {"QueueUrl": anywhere.url("work"), **message})
-    (received,) = anywhere.sqs.receive_message(
-        QueueUrl=anywhere.url("work"), WaitTimeSeconds=20, MessageAttributeNames=["All"]
-    )["Messages"]
-    assert (received["Body"], received["MessageAttributes"]) == ("shoes", attributes)
-    assert anywhere.take("work") == []
-
-
-def test_a_task_publishes_its_message(anywhere):
-    run_task(anywhere, "sns:publish", {"TopicArn": anywhere.topic_for("work"), "Message": "17"})
-    assert anywhere.events_in("work") == [17]
-
-
-def test_an_alarm_tells_its_topic(app):
-    app.cloudwatch.put_metric_alarm(
-        AlarmName="errors",
-        Namespace="shop",
-        MetricName="errors",
-        Statistic="Sum",
-        Period=60,
-        EvaluationPeriods=1,
-        Threshold=1,
-        ComparisonOperator="GreaterThanThreshold",
-        AlarmActions=[app.topic_for("work")],
-    )
-    app.cloudwatch.set_alarm_state(AlarmName="errors", StateValue="ALARM", StateReason="a test")
-    assert [it["AlarmName"] for it in app.events_in("work")] == ["errors"]
-
-
 def test_events_keep_their_order_in_a_fifo_queue(app):
     rule(app, app.queue("work.fifo", FifoQueue="true"), SqsParameters={"MessageGroupId": "g"})
     put_events(app, *range(25))
@@ -114,7 +70,7 @@ def test_a_presigned_upload_reaches_a_queue_that_was_replaced(anywhere):
 
 
 @pytest.mark.parametrize(
-    ("exists", "reason"), [(True, "is lost: One or more parameters"), (False, "work not found")]
+    ("exists", "reason"), [(True, "is lost: One or more parameters"), (False, "does not exist")]
 )
 def test_an_event_that_cannot_be_delivered_gets_one_line(server, app, exists, reason):
     queue = app.queue("work", MaximumMessageSize="1024")
@@ -135,12 +91,91 @@ def test_a_kept_queue_gets_events_after_each_reset_of_ministack(server, app):
         urllib.request.urlopen(f"{server.endpoint}/_ministack/reset", b"").close()
 
 
-def test_a_region_that_no_client_accepts_gets_one_line_and_holds_up_no_other(server, app):
-    signature = {"Authorization": "AWS4-HMAC-SHA256 Credential=a/20270101/123/s3/aws4_request"}
-    for _ in range(2):
-        request = urllib.request.Request(f"{server.endpoint}/b12", None, signature, method="PUT")
-        with contextlib.suppress(urllib.error.HTTPError):
-            urllib.request.urlopen(request).close()
+def test_a_refused_event_goes_to_the_dead_letter_queue_of_its_target(server, app):
+    dead_letters = {"Arn": app.queue("failed")}
+    rule(app, app.queue("work", MaximumMessageSize="1024"), DeadLetterConfig=dead_letters)
+    put_events(app, "x" * 2000)
+    assert [len(it["detail"]["order"]) for it in app.events_in("failed")] == [2000]
     (line,) = server.new_warnings()
-    assert "gets no events in 123" in line
-    app.bucket("photos", app.queue("work"))
+    assert "goes to its dead-letter queue" in line
+
+
+def test_a_bucket_refuses_a_target_that_does_not_exist(app):
+    with pytest.raises(app.s3.exceptions.ClientError, match="validate"):
+        app.bucket("photos", "arn:aws:sqs:us-east-1:000000000000:nowhere")
+
+
+def test_an_event_for_which_no_request_can_be_made_holds_up_no_other(server, app):
+    topic = app.topic_for("work")
+    rule(app, topic, Input='"half an emoji: \ud83d"')
+    put_events(app, 1)
+    (line,) = eventually(server.new_warnings)
+    assert "is lost" in line
+    rule(app, topic)
+    put_events(app, 2)
+    assert [it["detail"] for it in app.events_in("work")] == [{"order": 2}]
+
+
+def test_a_schedule_calls_an_operation_of_sqs(app):
+    app.queue("work")
+    soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=2)
+    send = {"QueueUrl": app.url("work"), "MessageBody": "17"}
+    target = {"Arn": "arn:aws:scheduler:::aws-sdk:sqs:sendMessage", "Input": json.dumps(send)}
+    app.scheduler.create_schedule(
+        Name="once",
+        ScheduleExpression=f"at({soon:%Y-%m-%dT%H:%M:%S})",
+        FlexibleTimeWindow={"Mode": "OFF"},
+        Target=target | {"RoleArn": app.role},
+    )
+    assert app.events_in("work") == [17]
+
+
+def test_a_pipe_sends_the_changes_of_a_table_that_match_its_filter(app):
+    table = resource(
+        "DynamoDB::Table",
+        TableName="orders",
+        BillingMode="PAY_PER_REQUEST",
+        AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}],
+        KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
+        StreamSpecification={"StreamViewType": "NEW_IMAGE"},
+    )
+    fifo = {"FifoQueue": "true", "ContentBasedDeduplication": "true"}
+    pipe = resource(
+        "Pipes::Pipe",
+        RoleArn=app.role,
+        Source={"Fn::GetAtt": ["Orders", "StreamArn"]},
+        SourceParameters={"FilterCriteria": {"Filters": [{"Pattern": '{"eventName":["REMOVE"]}'}]}},
+        Target=app.queue("work.fifo", **fifo),
+        TargetParameters={"SqsQueueParameters": {"MessageGroupId": "$.dynamodb.Keys.id.S"}},
+    )
+    app.deploy({"Orders": table, "Pipe": pipe})
+    app.dynamodb.put_item(TableName="orders", Item={"id": {"S": "17"}})
+    app.dynamodb.delete_item(TableName="orders", Key={"id": {"S": "17"}})
+    assert [it["eventName"] for it in app.events_in("work.fifo")] == ["REMOVE"]
+
+
+def test_a_rest_api_sends_its_request_to_a_queue(app):
+    app.queue("work")
+    api = app.apigateway.create_rest_api(name="shop")
+    method = {"restApiId": api["id"], "resourceId": api["rootResourceId"], "httpMethod": "POST"}
+    app.apigateway.put_method(**method, authorizationType="NONE")
+    app.apigateway.put_integration(
+        **method,
+        type="AWS",
+        integrationHttpMethod="POST",
+        uri=f"arn:aws:apigateway:us-east-1:sqs:path/{app.account}/work",
+        requestTemplates={
+            "application/json": "Action=SendMessage&DelaySeconds=0&MessageBody=$input.body"
+        },
+    )
+    app.apigateway.put_integration_response(**method, statusCode="200")
+    app.apigateway.create_deployment(restApiId=api["id"], stageName="live")
+    url = f"{app.endpoint}/restapis/{api['id']}/live/_user_request_/"
+    request = urllib.request.Request(url, b"17", {"Content-Type": "application/json"})
+    with urllib.request.urlopen(request) as response:
+        assert b"MessageId" in response.read()
+    assert app.events_in("work") == [17]
+
+
+def test_text_messages_stay_with_ministack(app):
+    assert app.sns.publish(PhoneNumber="+15550100", Message="17")["MessageId"]

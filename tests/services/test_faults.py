@@ -1,24 +1,12 @@
-"""The bridge under faults, resets and large uploads, and how its processes start and end."""
+"""Events, stacks and functions under faults, resets and chaos."""
 
-import os
-import pathlib
 import re
-import signal
-import subprocess
 import sys
 
 import pytest
-from application import (
-    PROGRAM,
-    WITH_MINISTACK,
-    Application,
-    Server,
-    eventually,
-    key_of,
-    processes_in,
-)
+from application import Application, Server, eventually, key_of, under_with
 
-HERE = pathlib.Path(__file__).resolve().parent
+THREE_ZONES = ["--zones", "a,b,c", "--regional"]
 UPLOADS = """
 import os, subprocess, sys
 from application import Application, eventually, key_of
@@ -35,19 +23,9 @@ eventually(lambda: keys.update(map(key_of, app.take("work"))) or len(keys) == 20
 """
 
 
-def under_with(options, *command, **variables):
-    words = [PROGRAM, "with", *WITH_MINISTACK, *options, "--", *command]
-    environment = os.environ | variables
-    done = subprocess.run(
-        words, check=False, cwd=HERE, env=environment, capture_output=True, text=True
-    )
-    return done.returncode, done.stdout + done.stderr
-
-
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 def test_each_of_200_events_arrives_while_the_leader_fails(fault):
-    options = ["--zones", "a,b,c", "--regional"]
-    code, printed = under_with(options, sys.executable, "-c", UPLOADS, fault)
+    code, printed = under_with(THREE_ZONES, sys.executable, "-c", UPLOADS, fault)
     assert code == 0 and "warning" not in printed, printed
 
 
@@ -61,7 +39,7 @@ app.bucket("photos", app.queue("work"))
 app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
 assert app.keys_in("work")[0] == "shoes.jpg"
 """
-    code, printed = under_with(["--zones", "a,b,c", "--regional"], sys.executable, "-c", script)
+    code, printed = under_with(THREE_ZONES, sys.executable, "-c", script)
     assert code == 0, printed
 
 
@@ -80,38 +58,79 @@ def test_no_event_from_before_a_reset_arrives_after_it(tmp_path):
         assert app.take("work") == []
 
 
-def test_an_upload_of_200_mb_streams_through_the_bridge(tmp_path):
-    with Server(tmp_path) as server:
-        app = Application(server.endpoint)
-        app.bucket("photos", app.queue("work"))
-        (bridge,) = (it for it, line in processes_in(tmp_path).items() if "main.py" in line)
+def test_events_and_stacks_wait_for_a_majority_and_hold_up_no_other_call():
+    script = """
+import concurrent.futures, os, subprocess, time
+from application import Application, eventually, key_of, resource
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+app.bucket("photos", app.queue("work"))
+def fault(*words):
+    subprocess.run([os.environ["ZONEMQ_BIN"], "fault", *words], check=True)
+fault("kill", "n1")
+fault("kill", "n2", "--force")
+stack = concurrent.futures.ThreadPoolExecutor().submit(app.deploy, {"Q": resource("SQS::Queue")})
+for number in range(200):
+    app.s3.put_object(Bucket="photos", Key=str(number), Body=b"")
+    time.sleep(0.1)
+assert not stack.done()
+fault("heal")
+stack.result()
+keys = set()
+eventually(lambda: keys.update(map(key_of, app.take("work"))) or len(keys) == 200)
+"""
+    code, printed = under_with(THREE_ZONES, sys.executable, "-c", script)
+    assert code == 0 and "is lost" not in printed, printed
 
-        def peak_kilobytes():
-            status = pathlib.Path(f"/proc/{bridge}/status").read_text()
-            return int(re.search(r"VmHWM:\s*(\d+)", status)[1])
 
-        before = peak_kilobytes()
-        app.s3.put_object(Bucket="photos", Key="film", Body=bytes(200_000_000))
-        assert len(app.s3.get_object(Bucket="photos", Key="film")["Body"].read()) == 200_000_000
-        assert app.keys_in("work") == ["film"]
-        assert peak_kilobytes() < before + 10_000
+@pytest.mark.parametrize("fault", ["kill", "pause"])
+def test_functions_and_tables_outlast_the_first_zone(fault):
+    script = """
+import os, subprocess, sys
+from application import Application
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+app.queue("seen")
+function, topic = app.function("reader"), app.sns.create_topic(Name="news")["TopicArn"]
+app.functions.create_event_source_mapping(EventSourceArn=app.queue("work"), FunctionName=function)
+app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+subprocess.run([os.environ["ZONEMQ_BIN"], "fault", sys.argv[1], "n1"], check=True)
+assert app.dynamodb.list_tables()["TableNames"] == []
+app.sqs.send_message(QueueUrl=app.url("work"), MessageBody="17")
+app.sns.publish(TopicArn=topic, Message="17")
+assert {"body" in it for it in app.events_in("seen", 2)} == {True, False}
+"""
+    code, printed = under_with(THREE_ZONES, sys.executable, "-c", script, fault)
+    assert code == 0 and "failed" not in printed, printed
 
 
-@pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGTERM])
-def test_no_process_is_left_however_zonemq_ends(tmp_path, stop):
-    with Server(tmp_path) as server:
-        assert any("starter.py" in it for it in processes_in(tmp_path).values())
-        server.process.send_signal(stop)
-        eventually(lambda: not processes_in(tmp_path))
-
-
-def test_without_ministack_the_start_says_how_to_install_it():
-    code, printed = under_with([], "true", PATH="/nowhere")
-    assert code == 2 and "pipx install ministack==" in printed
+def test_the_account_of_a_scenario_counts_the_messages_of_zonemq_trigger():
+    script = """
+import http.server, os, subprocess, threading
+from application import Application, eventually
+class Function(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(200)
+        self.end_headers()
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+app.queue("work")
+app.sqs.send_message(QueueUrl=app.url("work"), MessageBody="17")
+url = f"http://127.0.0.1:{server.server_port}/"
+with subprocess.Popen([os.environ["ZONEMQ_BIN"], "trigger", "work", "--url", url]) as trigger:
+    eventually(lambda: app.is_empty("work"))
+    trigger.terminate()
+"""
+    code, printed = under_with(["--scenario", "zone-loss"], sys.executable, "-c", script)
+    assert code == 0 and "Messages delivered: 1." in printed, printed
 
 
 def test_requests_of_the_bridge_do_not_count_as_those_of_the_command():
-    script = "import boto3; boto3.client('s3').create_bucket(Bucket='photos')"
+    script = """
+import os
+from application import Application, resource
+Application(os.environ["AWS_ENDPOINT_URL"]).deploy({"Work": resource("SQS::Queue")})
+"""
     code, printed = under_with(["--chaos"], sys.executable, "-c", script)
     assert code == 1 and "no request" in printed.lower(), printed
 

@@ -1,18 +1,14 @@
-"""The queues, topics and subscriptions of stacks exist in zonemq, with their settings."""
+"""The queues, topics and subscriptions of stacks are those of zonemq, or their stack fails."""
 
 import copy
 import json
 
 import pytest
-from application import eventually
+from application import Application, arn_of, resource
 
-WORK = {"Fn::GetAtt": ["Work", "Arn"]}
-POLICY = {"deadLetterTargetArn": {"Fn::GetAtt": ["Failed", "Arn"]}, "maxReceiveCount": 3}
+WORK = arn_of("Work")
+POLICY = {"deadLetterTargetArn": arn_of("Failed"), "maxReceiveCount": 3}
 NOTIFICATION = {"TopicConfigurations": [{"Event": "s3:ObjectCreated:*", "Topic": {"Ref": "News"}}]}
-
-
-def resource(kind, **properties):
-    return {"Type": f"AWS::{kind}", "Properties": properties}
 
 
 SHOP = {
@@ -36,13 +32,6 @@ SHOP = {
 }
 
 
-def names(app):
-    queues, topics = app.sqs.list_queues().get("QueueUrls", []), app.sns.list_topics()["Topics"]
-    return sorted(
-        it.split("/")[-1].split(":")[-1] for it in queues + [t["TopicArn"] for t in topics]
-    )
-
-
 def test_a_complete_stack_has_its_resources_and_its_events_until_it_is_deleted(anywhere):
     app = anywhere
     app.deploy(SHOP, Outputs={"Url": {"Value": {"Ref": "Work"}}})
@@ -59,9 +48,8 @@ def test_a_complete_stack_has_its_resources_and_its_events_until_it_is_deleted(a
 
     app.s3.delete_object(Bucket="photos", Key="shoes.jpg")
     app.queue("own")
-    app.cloudformation.delete_stack(StackName="shop")
-    app.wait_for_stack("delete")
-    assert names(app) == ["own"]
+    app.destroy()
+    assert app.names() == ["own"]
 
 
 def test_an_update_changes_and_removes_settings_and_keeps_the_messages(app):
@@ -78,7 +66,7 @@ def test_an_update_changes_and_removes_settings_and_keeps_the_messages(app):
     work = app.attributes("work")
     assert work["VisibilityTimeout"] == "5" and "RedrivePolicy" not in work
     assert not app.sqs.list_queue_tags(QueueUrl=app.url("work")).get("Tags")
-    assert names(app) == ["news", "work"] and app.events_in("work") == [17]
+    assert app.names() == ["news", "work"] and app.events_in("work") == [17]
     for key in ("notes.txt", "shoes.jpg"):
         app.s3.put_object(Bucket="photos", Key=key, Body=b"")
     assert app.keys_in("work") == ["shoes.jpg"]
@@ -88,109 +76,173 @@ def test_an_update_changes_and_removes_settings_and_keeps_the_messages(app):
     assert app.keys_in("work") == ["notes.txt"]
 
 
-def test_a_stack_that_nobody_waits_for_takes_over_an_existing_queue_and_delays_once(app):
-    app.bucket("photos", app.queue("work"))
-    eventually(lambda: app.attributes("work")["ApproximateNumberOfMessages"] == "1")
-    resources = {"Work": resource("SQS::Queue", QueueName="work", DelaySeconds=900)}
-    template = json.dumps({"Resources": resources})
-    app.cloudformation.create_stack(StackName="shop", TemplateBody=template)
-    eventually(lambda: app.attributes("work")["DelaySeconds"] == "900")
-    app.wait_for_stack("create")
-    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
-    eventually(lambda: app.attributes("work")["ApproximateNumberOfMessagesDelayed"] == "1")
-    assert app.attributes("work")["DelaySeconds"] == "900"
+def test_a_dropped_property_gets_its_default(app):
+    queue = {"DelaySeconds": 5, "KmsMasterKeyId": "alias/aws/sqs", "MessageRetentionPeriod": 60}
+    topic = {"DisplayName": "News", "SignatureVersion": "2", "KmsMasterKeyId": "alias/aws/sns"}
+
+    def settings(verb, queue, topic):
+        work = resource("SQS::Queue", QueueName="work", **queue)
+        app.deploy({"Work": work, "News": resource("SNS::Topic", TopicName="news", **topic)}, verb)
+        (arn,) = app.sns.list_topics()["Topics"]
+        return app.attributes("work") | app.sns.get_topic_attributes(**arn)["Attributes"]
+
+    before, changed = settings("create", {}, {}), settings("update", queue, topic)
+    assert (changed["DelaySeconds"], changed["DisplayName"]) == ("5", "News")
+    after = settings("update", {}, {})
+    for name in ("DelaySeconds", "MessageRetentionPeriod", "DisplayName", "SqsManagedSseEnabled"):
+        assert after[name] == before[name]
+    assert not after.get("KmsMasterKeyId")
 
 
-def test_a_fifo_topic_of_a_stack_feeds_its_fifo_queue(app):
+def test_a_fifo_topic_has_the_properties_of_its_template(app):
     inline = [{"Protocol": "sqs", "Endpoint": WORK}]
+    fifo = {"FifoTopic": True, "FifoThroughputScope": "MessageGroup"}
+    work = {"FifoQueue": True, "DeduplicationScope": "messageGroup"}
     app.deploy(
         {
-            "Work": resource("SQS::Queue", QueueName="work.fifo", FifoQueue=True),
-            "News": resource("SNS::Topic", TopicName="n.fifo", FifoTopic=True, Subscription=inline),
+            "Work": resource("SQS::Queue", QueueName="work.fifo", **work),
+            "News": resource("SNS::Topic", Subscription=inline, **fifo),
         }
     )
     (topic,) = app.sns.list_topics()["Topics"]
-    app.sns.publish(**topic, Message="17", MessageGroupId="g", MessageDeduplicationId="1")
-    assert [it["Message"] for it in app.events_in("work.fifo")] == ["17"]
+    for group in "ab":
+        app.sns.publish(**topic, Message="17", MessageGroupId=group, MessageDeduplicationId="1")
+    assert [it["Message"] for it in app.events_in("work.fifo", 2)] == ["17", "17"]
+    with pytest.raises(app.sns.exceptions.InvalidParameterException):
+        app.sns.publish(**topic, Message="17", MessageGroupId="a")
 
 
-@pytest.mark.parametrize(
-    ("properties", "named"),
-    [
-        (resource("SNS::Subscription", Protocol="sms", Endpoint="+15550100"), "+15550100"),
-        (resource("SNS::Subscription", Protocol="sqs", Endpoint="no-arn"), "no-arn"),
-    ],
-)
-def test_what_zonemq_refuses_of_a_stack_gets_one_line(server, app, properties, named):
-    properties["Properties"]["TopicArn"] = {"Ref": "News"}
-    app.deploy({"News": SHOP["News"], "Other": properties})
-    app.cloudformation.describe_stacks()
+def subscription(**properties):
+    given = {"TopicArn": {"Ref": "News"}, "Protocol": "sqs", "Endpoint": WORK} | properties
+    return resource("SNS::Subscription", **given)
+
+
+REFUSED = {
+    "FilterPolicy": subscription(FilterPolicy={"size": 42}),
+    "SQS endpoint ARN": resource("SNS::Topic", Subscription=[{"Protocol": "sqs", "Endpoint": "x"}]),
+    "same type": resource("SQS::Queue", FifoQueue=True, RedrivePolicy=POLICY),
+    "does not exist": resource("SQS::QueuePolicy", Queues=["/000000000000/no"], PolicyDocument={}),
+    "no queues": resource("Pipes::Pipe", Source=WORK, Target={"Ref": "News"}, RoleArn="any"),
+    "REST APIs": resource("ApiGatewayV2::Integration", IntegrationSubtype="SQS-SendMessage"),
+}
+
+
+@pytest.mark.parametrize("reason", REFUSED)
+def test_a_part_that_cannot_work_fails_its_stack_with_the_reason(server, app, reason):
+    others = {it: SHOP[it] for it in ("Failed", "Work", "News")}
+    assert reason in app.fails_to_deploy(others | {"Refused": REFUSED[reason]})
+    assert app.names() == [] and reason in server.new_warnings()[0]
+
+
+def test_a_failed_update_is_taken_back_whole(server, app):
+    app.deploy({"News": SHOP["News"]})
+    changed = resource("SNS::Topic", TopicName="news", DisplayName="New", SignatureVersion="3")
+    assert "SignatureVersion" in app.fails_to_deploy({"News": changed}, "update")
+    (topic,) = app.sns.list_topics()["Topics"]
+    assert app.sns.get_topic_attributes(**topic)["Attributes"]["DisplayName"] == "News"
+    assert server.new_warnings()
+
+
+def test_a_text_message_is_left_out_with_one_line(server, app):
+    texts = subscription(Protocol="sms", Endpoint="+15550100")
+    app.deploy({"News": SHOP["News"], "Texts": texts})
     (line,) = server.new_warnings()
-    assert named in line and "not applied" in line and names(app) == ["news"]
+    assert "+15550100 is left out" in line
+    app.destroy()
 
 
-def test_a_reset_does_not_bring_back_the_queues_of_a_stack(server, app):
-    app.deploy(SHOP)
-    server.reset()
-    app.queue("work", VisibilityTimeout="7")
-    app.cloudformation.describe_stacks()
-    assert names(app) == ["work"] and app.attributes("work")["VisibilityTimeout"] == "7"
-
-
-def test_a_queue_and_a_topic_from_before_a_stack_outlast_it(app):
-    app.topic_for("work")
-    app.sqs.send_message(QueueUrl=app.url("work"), MessageBody="17")
+@pytest.mark.parametrize("kind", ["Queue", "Topic", "Subscription"])
+def test_a_name_that_is_taken_fails_the_stack_and_keeps_its_owner(server, app, kind):
+    topic = app.topic_for("work")
+    app.sqs.set_queue_attributes(
+        QueueUrl=app.url("work"), Attributes={"MessageRetentionPeriod": "1209600"}
+    )
     same = {
-        "Work": resource("SQS::Queue", QueueName="work"),
-        "News": resource("SNS::Topic", TopicName="work"),
+        "Queue": resource("SQS::Queue", QueueName="work"),
+        "Topic": resource("SNS::Topic", TopicName="work"),
+        "Subscription": subscription(TopicArn=topic, Endpoint=app.attributes("work")["QueueArn"]),
     }
-    app.deploy(same)
-    app.cloudformation.delete_stack(StackName="shop")
-    app.wait_for_stack("delete")
-    assert names(app) == ["work", "work"] and app.events_in("work") == [17]
+    assert "already exists" in app.fails_to_deploy({"Same": same[kind]})
+    app.destroy()
+    app.sns.publish(TopicArn=topic, Message="17")
+    assert app.events_in("work") == [17] and server.new_warnings()
+    assert app.attributes("work")["MessageRetentionPeriod"] == "1209600"
+
+
+def test_a_retained_queue_is_not_taken_over_by_the_next_stack(app):
+    app.deploy({"Work": resource("SQS::Queue") | {"DeletionPolicy": "Retain"}})
+    app.destroy()
+    retained = app.names()
+    app.deploy({"Work": resource("SQS::Queue")})
+    app.destroy()
+    assert app.names() == retained != []
+
+
+def test_a_renamed_queue_replaces_the_old_one_with_its_subscription(app):
+    def stack(name):
+        work = resource("SQS::Queue", QueueName=name)
+        return {"Work": work, "News": SHOP["News"], "Subscription": subscription()}
+
+    app.deploy(stack("old"))
+    app.deploy(stack("new"), "update")
+    (only,) = app.sns.list_subscriptions()["Subscriptions"]
+    assert app.names() == ["new", "news"] and only["Endpoint"].endswith(":new")
+
+
+def test_a_queue_is_subscribed_to_a_topic_of_another_region(app):
+    elsewhere = Application(app.endpoint, "eu-west-1")
+    topic = elsewhere.sns.create_topic(Name="news")["TopicArn"]
+    across = subscription(TopicArn=topic, Region="eu-west-1", RawMessageDelivery=True)
+    app.deploy({"Work": resource("SQS::Queue", QueueName="work"), "Subscription": across})
+    elsewhere.sns.publish(TopicArn=topic, Message="17")
+    assert app.events_in("work") == [17]
+
+
+def test_a_stack_whose_queues_a_reset_has_deleted_can_be_deleted(server, app):
+    app.deploy({it: SHOP[it] for it in SHOP if it != "Photos"})
+    server.reset()
+    app.destroy()
 
 
 def test_the_policies_of_a_stack_reach_a_queue_and_a_topic_outside_of_it(app):
     topic = app.topic_for("work")
-    url = app.url("work").replace("127.0.0.1", "localhost")
-    allow = {"Sid": "Own", "Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}
+    allow = {"Sid": "Mine", "Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}
     policy = {"PolicyDocument": {"Version": "2012-10-17", "Statement": [allow]}}
+
+    def policies():
+        of_topic = app.sns.get_topic_attributes(TopicArn=topic)["Attributes"]
+        return ["Mine" in it.get("Policy", "") for it in (app.attributes("work"), of_topic)]
+
     app.deploy(
         {
-            "OfQueue": resource("SQS::QueuePolicy", Queues=[url], **policy),
-            "OfTopic": resource("SNS::TopicPolicy", Topics=[topic], **policy),
+            "OfQueue": resource("SQS::QueuePolicy", Queues=[app.url("work")], **policy),
+            "OfTopic": resource("SNS::TopicInlinePolicy", TopicArn=topic, **policy),
         }
     )
-    assert "Own" in app.attributes("work")["Policy"]
-    assert "Own" in app.sns.get_topic_attributes(TopicArn=topic)["Attributes"]["Policy"]
+    assert policies() == [True, True]
+    app.destroy()
+    assert policies() == [False, False]
 
 
-def test_a_topic_keeps_its_events_when_a_second_stack_names_it(app):
-    app.deploy({"News": SHOP["News"]})
-    template = json.dumps({"Resources": {"News": SHOP["News"]}})
-    app.cloudformation.create_stack(StackName="second", TemplateBody=template)
-    waiter = app.cloudformation.get_waiter("stack_create_complete")
-    waiter.wait(StackName="second", WaiterConfig={"Delay": 0.05, "MaxAttempts": 2000})
-    app.bucket("photos", app.topic_for("news"))
-    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
-    assert app.keys_in("news") == ["shoes.jpg"]
+def test_drift_and_tags_are_those_of_the_real_queue(app):
+    app.deploy({it: SHOP[it] for it in ("Failed", "Work")})
+    app.sqs.set_queue_attributes(QueueUrl=app.url("work"), Attributes={"VisibilityTimeout": "7"})
+    drift = app.cloudformation.detect_stack_resource_drift(
+        StackName="shop", LogicalResourceId="Work"
+    )["StackResourceDrift"]
+    assert [it["ActualValue"] for it in drift["PropertyDifferences"]] == ["7"]
+
+    tagging, arn = app.resourcegroupstaggingapi, app.attributes("work")["QueueArn"]
+    tagging.tag_resources(ResourceARNList=[arn], Tags={"stage": "test"})
+    tagging.untag_resources(ResourceARNList=[arn], TagKeys=["team"])
+    assert app.sqs.list_queue_tags(QueueUrl=app.url("work"))["Tags"] == {"stage": "test"}
+    found = tagging.get_resources(TagFilters=[{"Key": "stage"}])["ResourceTagMappingList"]
+    assert [it["ResourceARN"] for it in found] == [arn]
 
 
-def test_an_event_source_mapping_takes_no_events_and_gets_one_line(server, app):
-    code = {"ZipFile": "def handler(event, context): pass"}
-    settings = {"Runtime": "python3.11", "Handler": "index.handler", "Role": app.role}
-    mapping = {"FunctionName": {"Ref": "Reader"}, "EventSourceArn": WORK}
-    app.deploy(
-        SHOP
-        | {
-            "Reader": resource("Lambda::Function", Code=code, **settings),
-            "Mapping": resource("Lambda::EventSourceMapping", **mapping),
-        }
-    )
-    (mapping,) = getattr(app, "lambda").list_event_source_mappings()["EventSourceMappings"]
-    (line,) = server.new_warnings()
-    assert mapping["State"] == "Disabled" and ":work is disabled" in line
-    keys = [str(it) for it in range(20)]
-    for key in keys:
-        app.s3.put_object(Bucket="photos", Key=key, Body=b"")
-    assert sorted(app.keys_in("work", len(keys))) == sorted(keys)
+def test_the_url_in_an_output_has_the_host_of_the_caller(server):
+    app = Application(server.endpoint.replace("127.0.0.1", "localhost"))
+    work = resource("SQS::Queue", QueueName="work")
+    assert app.deploy({"Work": work}, Outputs={"Url": {"Value": {"Ref": "Work"}}}) == {
+        "Url": app.url("work")
+    }

@@ -40,6 +40,8 @@ pub enum Purpose {
     Fingerprint,
     /// Authenticates a router to the nodes.
     Router,
+    /// Admits zonemq to the port of `MiniStack`.
+    Bridge,
 }
 
 /// An access key for signing requests.
@@ -63,6 +65,7 @@ impl Purpose {
             Purpose::Passes(TokenPurpose::Console) => "sessions of the console".to_owned(),
             Purpose::Fingerprint => "fingerprint".to_owned(),
             Purpose::Router => "router".to_owned(),
+            Purpose::Bridge => "bridge".to_owned(),
         }
     }
 }
@@ -133,6 +136,11 @@ impl ClusterKey {
             ),
             secret: Secret::new(to_hex(&secret.expose()[..20])),
         }
+    }
+
+    /// The secret without which `MiniStack` refuses a request, as a text for a header.
+    pub fn bridge_secret(&self) -> Secret<String> {
+        Secret::new(to_hex(self.derive(Purpose::Bridge).expose()))
     }
 
     /// A public name for the key: eight digits, for logs.

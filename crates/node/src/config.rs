@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use zonemq_admin::responses::PeerInfo;
-use zonemq_keys::{ClusterKey, KmsKeys};
+use zonemq_keys::{ClusterKey, KmsKeys, Secret};
 use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
@@ -363,11 +363,17 @@ pub struct OtherServices {
     pub from_anywhere: bool,
     /// The networks, besides this machine, for whose callers requests are forwarded if `from_anywhere` is false.
     pub from_networks: Vec<Subnet>,
-    /// Whether the emulator is zonemq's bridge to `MiniStack`, which carries events and stacks to this cluster.
-    pub is_bridge: bool,
+    /// The secret that admits requests, if the emulator is `MiniStack` with the bridge to this cluster.
+    pub bridge_secret: Option<Secret<String>>,
     /// Whether the emulator gets only those calls of STS that zonemq does not answer.
     pub is_only_for_sts: bool,
     /// Receives warnings for the user about forwarded calls that expect the emulator to reach a queue or topic. While the
     /// channel is full, warnings are dropped.
     pub warnings: tokio::sync::mpsc::Sender<String>,
+}
+
+impl OtherServices {
+    pub(crate) fn is_bridge(&self) -> bool {
+        self.bridge_secret.is_some()
+    }
 }

@@ -14,7 +14,7 @@ use crate::api::context::ApiContext;
 use crate::backup;
 use crate::backup::context::BackupContext;
 use crate::cluster_query::peer::PeerClient;
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, OtherServices};
 use crate::encryption::keyring::Keyring;
 use crate::event_catalog::context::CatalogContext;
 use crate::http::origin_check::OriginCheck;
@@ -233,6 +233,10 @@ fn defaults(config: &NodeConfig) -> Defaults {
         cooldown: config.cooldown,
         is_for_tests: config.setup.is_for_tests,
         is_for_development: config.setup.is_for_development,
+        has_functions: config
+            .other_services
+            .as_ref()
+            .is_some_and(OtherServices::is_bridge),
         found_by_name: config.setup.found_by_name(),
     }
 }

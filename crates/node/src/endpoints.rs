@@ -142,7 +142,7 @@ impl Endpoints {
             if is_probe_of_root(request) {
                 *request.uri_mut() = Uri::from_static("/health");
             } else if let Some(path) = setup::localstack::equivalent_of(request.uri().path())
-                && Forwarding::of_all_services(&self.node).is_none_or(|it| it.to.is_bridge)
+                && Forwarding::of_all_services(&self.node).is_none_or(|it| it.to.is_bridge())
             {
                 *request.uri_mut() = Uri::from_static(path);
             }

@@ -74,6 +74,7 @@ mod config;
 
 mod admission;
 mod body_memory;
+pub mod bridge;
 mod errors;
 mod fault_injection;
 mod folder_marks;

@@ -87,6 +87,17 @@ impl Default for DeliveryPolicy {
 }
 
 impl DeliveryPolicy {
+    /// The policy for a Lambda function, which subscribers cannot choose: delays that grow to 20 seconds, for an hour.
+    pub fn of_function() -> DeliveryPolicy {
+        DeliveryPolicy {
+            at_most: 180,
+            retries: 190,
+            shortest: Duration::from_secs(1),
+            backoff: Backoff::Exponential,
+            ..DeliveryPolicy::default()
+        }
+    }
+
     /// Merges the policies of a topic and a subscription, which takes precedence. Missing values are replaced by
     /// defaults, as are invalid ones, which earlier releases stored.
     pub fn of(topic: Option<&str>, subscription: Option<&str>) -> DeliveryPolicy {

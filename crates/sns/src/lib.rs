@@ -12,6 +12,7 @@ mod arn;
 mod call;
 mod contract;
 mod delivery_policy;
+mod endpoint;
 mod endpoint_url;
 mod error;
 pub mod http_delivery;

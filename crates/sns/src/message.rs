@@ -38,7 +38,7 @@ pub(crate) fn publications(
     let subject = input.text("Subject").map(checked_subject).transpose()?;
     let (body, others) = match input.given("MessageStructure") {
         None => (message.to_owned(), Vec::new()),
-        Some("json") => texts(message)?,
+        Some("json") => texts(message, caller.has_functions)?,
         Some(other) => {
             return Err(Error::invalid(format!("Invalid MessageStructure: {other}")));
         }
@@ -106,8 +106,8 @@ fn checked_subject(subject: &str) -> Result<String, Error> {
 }
 
 /// Reads a message with a text for each protocol. Returns the text for queues, and those for HTTP endpoints that differ
-/// from it.
-fn texts(message: &str) -> Result<(String, Vec<(Scheme, String)>), Error> {
+/// from it, in the order of [`Part::TextFor`].
+fn texts(message: &str, has_functions: bool) -> Result<(String, Vec<(Scheme, String)>), Error> {
     let texts: BTreeMap<String, Value> = json_size::parse(message.as_bytes())
         .ok_or_else(|| Error::invalid("Message Structure - JSON message body failed to parse"))?;
     let text = |protocol| texts.get(protocol).and_then(Value::as_str);
@@ -115,10 +115,15 @@ fn texts(message: &str) -> Result<(String, Vec<(Scheme, String)>), Error> {
         Error::invalid("Message Structure - No default entry in JSON message body")
     })?;
     let for_queues = text("sqs").unwrap_or(default);
-    let schemes = [Scheme::Http, Scheme::Https].into_iter();
-    let others = schemes.map(|scheme| (scheme, text(scheme.as_str()).unwrap_or(default)));
-    let others = others.filter(|(_, text)| *text != for_queues);
-    let others = others.map(|(scheme, text)| (scheme, text.to_owned()));
+    let [http, https, lambda] = ["http", "https", "lambda"].map(|it| text(it).unwrap_or(default));
+    let has_own_text = has_functions && lambda != http;
+    let others = [
+        (Scheme::Http, http, http != for_queues || has_own_text),
+        (Scheme::Https, https, https != for_queues),
+        (Scheme::Http, lambda, has_own_text),
+    ];
+    let others = others.into_iter().filter(|(.., is_needed)| *is_needed);
+    let others = others.map(|(scheme, text, _)| (scheme, text.to_owned()));
     Ok((for_queues.to_owned(), others.collect()))
 }
 

@@ -10,25 +10,22 @@ use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
 use zonemq_queue::topics::command::{
     Subscriber, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicOutcome,
 };
-use zonemq_queue::topics::endpoint::{EmailProtocol, Endpoint, NewSubscriber, Token};
+use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Token, function_in};
 use zonemq_queue::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, SubscriptionOptions,
 };
 use zonemq_sqs::json_size;
-use zonemq_sqs::shared::{
-    RequestCaller, arn_of_queue, arn_of_topic, name_in_emulator_url, queue_of_arn,
-};
+use zonemq_sqs::shared::{RequestCaller, arn_of_queue, arn_of_topic, queue_of_arn};
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
 use crate::delivery_policy::validation;
-use crate::endpoint_url::{EndpointUrl, URL_BYTES, without_password};
+use crate::endpoint::endpoint;
+use crate::endpoint_url::{URL_BYTES, without_password};
 use crate::error::{Error, filter_policy};
 use crate::parameters::Parameters;
 use crate::topics::{PAGE, after, asked, encode};
 
-/// The limit of SMTP.
-const EMAIL_ADDRESS_BYTES: usize = 254;
 const DELIVERY_POLICY_BYTES: usize = 4 << 10;
 /// Limits the size of snapshots, which contain all filter policies.
 const FILTER_POLICY_BYTES: usize = 128 << 10;
@@ -71,88 +68,6 @@ pub(crate) fn subscribe(
     Ok((asked(command), answer))
 }
 
-/// Reads the endpoint of a subscription.
-fn endpoint(
-    input: &Parameters,
-    topic: &TopicKey,
-    caller: &RequestCaller,
-) -> Result<Endpoint, Error> {
-    let wanted = input.text("Endpoint").unwrap_or_default();
-    let refuse = |why: String| Err(Error::invalid(why));
-    match input.text("Protocol").unwrap_or_default() {
-        "sqs" => {
-            let by_url = || {
-                let name = name_in_emulator_url(wanted)?;
-                let is_url = caller.is_for_tests && wanted.starts_with("http");
-                is_url.then(|| QueueKey {
-                    account: topic.account.clone(),
-                    region: topic.region.clone(),
-                    name: name.to_owned(),
-                })
-            };
-            // LocalStack ignores the service in an ARN, so many init scripts have this mistake.
-            let misnamed = || {
-                queue_of_arn(&wanted.replacen(":sns:", ":sqs:", 1)).filter(|_| caller.is_for_tests)
-            };
-            let queue = queue_of_arn(wanted).or_else(by_url).or_else(misnamed);
-            let queue = queue.ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
-            if queue.is_fifo() && !topic.is_fifo() {
-                return refuse(
-                    "Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS \
-                     topics"
-                        .to_owned(),
-                );
-            }
-            Ok(Endpoint::Queue(queue))
-        }
-        "http" | "https" if topic.is_fifo() => Err(only_queues()),
-        protocol @ ("http" | "https") => {
-            let url = EndpointUrl::parse(wanted).filter(|url| url.scheme.as_str() == protocol);
-            let no_url = || Error::invalid("Endpoint must match the specified protocol");
-            url.ok_or_else(no_url)
-                .map(|_| Endpoint::Http(wanted.to_owned()))
-        }
-        "email" if caller.is_for_tests => email(EmailProtocol::Text, wanted, topic),
-        "email-json" if caller.is_for_tests => email(EmailProtocol::Json, wanted, topic),
-        known @ ("email" | "email-json" | "sms" | "application" | "lambda" | "firehose") => {
-            let advice = match known {
-                "lambda" => {
-                    ". To call a function, name the topic under [functions] in the file of --queues"
-                }
-                _ => "",
-            };
-            refuse(format!(
-                "Protocol Reason: {known} is not supported, only queues (sqs) and HTTP endpoints (http, https){advice}"
-            ))
-        }
-        other => refuse(format!(
-            "Amazon SNS does not support this protocol string: {other}"
-        )),
-    }
-}
-
-fn only_queues() -> Error {
-    Error::invalid("Protocol Reason: FIFO topics only deliver to queues")
-}
-
-/// Reads an e-mail address. Only its outline is checked, since nothing is sent to it.
-fn email(protocol: EmailProtocol, address: &str, topic: &TopicKey) -> Result<Endpoint, Error> {
-    if topic.is_fifo() {
-        return Err(only_queues());
-    }
-    let is_allowed = |it: char| !it.is_whitespace() && !it.is_control() && !"@:,;<>".contains(it);
-    let is_part = |part: &str| !part.is_empty() && part.chars().all(is_allowed);
-    let parts = address
-        .split_once('@')
-        .filter(|_| address.len() <= EMAIL_ADDRESS_BYTES);
-    match parts {
-        Some((user, host)) if is_part(user) && is_part(host) => {
-            Ok(Endpoint::Email(protocol, address.to_owned()))
-        }
-        _ => Err(Error::invalid("Email address")),
-    }
-}
-
 /// Builds a subscriber from its attributes.
 fn subscriber(
     endpoint: Endpoint,
@@ -170,8 +85,15 @@ fn subscriber(
         delivery_policy: None,
     };
     let wanted = &mut subscriber.wanted;
+    let is_function =
+        matches!(&subscriber.endpoint, Endpoint::Http(url) if function_in(url).is_some());
     for (name, value) in attributes {
         match change(name, value, &format!("Unknown attribute {name}"))? {
+            SubscriptionChange::Form(DeliveryFormat::Raw) if is_function => {
+                return Err(
+                    "Delivery protocol [lambda] does not support raw message delivery.".to_owned(),
+                );
+            }
             SubscriptionChange::Form(form) => wanted.form = Some(form),
             SubscriptionChange::Scope(_) | SubscriptionChange::Filter(None) => {}
             SubscriptionChange::Filter(Some(text)) => {
@@ -181,7 +103,7 @@ fn subscriber(
             }
             SubscriptionChange::DeadLetterQueue(queue) => subscriber.dead_letter_queue = queue,
             SubscriptionChange::DeliveryPolicy(Some(_))
-                if !matches!(subscriber.endpoint, Endpoint::Http(_)) =>
+                if is_function || !matches!(subscriber.endpoint, Endpoint::Http(_)) =>
             {
                 return Err(
                     "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute"
@@ -345,7 +267,7 @@ pub(crate) fn describe(
 /// The protocol and the endpoint of a subscriber.
 fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
     match &subscriber.http_endpoint {
-        Some(server) => (server.protocol(), without_password(&server.url)),
+        Some(server) => (server.protocol(), without_password(server.address())),
         None => ("sqs", arn_of_queue(&subscriber.subscription.queue)),
     }
 }

@@ -28,6 +28,8 @@ pub struct Defaults {
     /// Whether the server is for development or tests. Its topics then accept an `ArchivePolicy` and a
     /// `DataProtectionPolicy`, which have no effect.
     pub is_for_development: bool,
+    /// Whether `MiniStack` runs Lambda functions beside the server, so that they can be subscribed to topics.
+    pub has_functions: bool,
     /// The queues whose ARN may have any region and account, as in ElasticMQ, unless signatures are required.
     pub found_by_name: QueueNames,
 }
@@ -66,6 +68,7 @@ impl Default for Defaults {
             cooldown: Cooldown::Off,
             is_for_tests: false,
             is_for_development: false,
+            has_functions: false,
             found_by_name: QueueNames::None,
         }
     }

@@ -23,6 +23,7 @@ pub use crate::topic_signatures::{
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings of the server")]
 pub struct RequestCaller {
     /// The account id, twelve digits.
     pub account: String,
@@ -38,6 +39,8 @@ pub struct RequestCaller {
     pub is_for_tests: bool,
     /// See [`Defaults::is_for_development`].
     pub is_for_development: bool,
+    /// See [`Defaults::has_functions`].
+    pub has_functions: bool,
     /// The X-Ray trace header, to be stored with messages.
     pub trace_header: Option<String>,
 }
@@ -57,6 +60,7 @@ pub fn called_by(
         policies_apply: caller.policies_apply,
         is_for_tests: caller.is_for_tests,
         is_for_development: defaults.is_for_development,
+        has_functions: defaults.has_functions,
         trace_header: caller.trace_header.map(str::to_owned),
     }
 }

@@ -1,24 +1,36 @@
 """Warnings for the user, on standard error."""
 
 import contextlib
+import logging
 import sys
 import threading
 
 MAX_CHARACTERS = 600
 # After this many lines, only every hundredth is printed, with the count.
 MAX_LINES = 1000
+# Warnings of MiniStack on which no user can act. zonemq itself keeps it away from Docker.
+NOT_SHOWN = ("cryptography", "unpublished metrics", "falling back")
 
 
-class Lines:
+class Lines(logging.Handler):
     """Prints at a bounded rate. Text can come from clients, so it must not act on a terminal."""
 
     def __init__(self) -> None:
+        super().__init__(logging.WARNING)
         self._count = 0
-        self._lock = threading.Lock()
+        self._counting = threading.Lock()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Shows a record of MiniStack's log."""
+        text = record.getMessage()
+        if record.exc_info:
+            text += f": {record.exc_info[1]!r}"
+        if not any(words in text for words in NOT_SHOWN):
+            self.warn(f"MiniStack: {text}")
 
     def warn(self, text: str) -> None:
         text = "".join(it if it.isprintable() else repr(it)[1:-1] for it in text[:MAX_CHARACTERS])
-        with self._lock:
+        with self._counting:
             self._count += 1
             if self._count > MAX_LINES:
                 if self._count % 100:
@@ -26,4 +38,5 @@ class Lines:
                 text += f" ({self._count} warnings so far, of which each hundredth is shown now)"
             # The terminal may be closed.
             with contextlib.suppress(OSError):
-                print(f"zonemq: warning: {text}", file=sys.stderr, flush=True)
+                sys.stderr.write(f"zonemq: warning: {text}\n")
+                sys.stderr.flush()

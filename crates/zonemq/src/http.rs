@@ -183,7 +183,7 @@ impl Client {
         Ok(self.pool.get_or_init(|| pool))
     }
 
-    fn builder(&self) -> anyhow::Result<ClientBuilder> {
+    pub(crate) fn builder(&self) -> anyhow::Result<ClientBuilder> {
         let builder = reqwest::Client::builder()
             .tls_backend_preconfigured(self.trust.config()?)
             .no_proxy()

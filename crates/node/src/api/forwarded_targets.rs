@@ -89,30 +89,7 @@ impl TargetWatch {
         (request, Some(TargetWatch { resource, body }))
     }
 
-    /// The warning if the other emulator is zonemq's bridge to `MiniStack`. The bridge delivers events to queues, but takes
-    /// no messages out of them, so pipes do not work. The bridge itself warns about event source mappings.
-    pub(super) fn warning_of_bridge(&self) -> Option<String> {
-        let (resource, body) = (self.resource, self.body.lock());
-        let source = match resource {
-            "a pipe" => {
-                let input: Value = json_size::parse(&body)?;
-                target_in(input["Source"].as_str()?)?
-            }
-            "a stack" => {
-                let (_, template) =
-                    form_urlencoded::parse(&body).find(|(name, _)| name == "TemplateBody")?;
-                target_in(&template).filter(|_| template.contains("AWS::Pipes::Pipe"))?;
-                "a queue with AWS::Pipes::Pipe".to_owned()
-            }
-            _ => return None,
-        };
-        Some(format!(
-            "{resource} in MiniStack may read {source}, but gets no messages from zonemq's queues. Let zonemq call the \
-             function instead: see docs/functions.md"
-        ))
-    }
-
-    /// The warning if the call refers to a queue or topic, for any emulator other than the bridge.
+    /// The warning if the call refers to a queue or topic.
     pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
         let (resource, body) = (self.resource, self.body.lock());
         let target = if resource == "a function" {

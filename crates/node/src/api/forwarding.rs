@@ -24,6 +24,7 @@ use zonemq_world::{AnyWorld, Network, World};
 use super::context::ApiContext;
 use super::forwarded_targets::TargetWatch;
 use crate::access::path_permissions::{is_own_path, only_resembles_own_path};
+use crate::bridge;
 use crate::cluster_query::peer::json_request;
 use crate::config::{OtherServices, PlainHttp};
 use crate::http::client::send_request;
@@ -35,9 +36,6 @@ pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
     "/_ministack/reset",
     "/_localstack/state/reset",
 ];
-
-/// The `User-Agent` of requests from the bridge, the Python code that carries events from `MiniStack` to zonemq.
-pub(crate) const BRIDGE_AGENT: &str = "zonemq-bridge";
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -92,7 +90,7 @@ impl<'a> Forwarding<'a> {
 
     /// Like [`Self::of`], but `None` unless the other emulator is the bridge to `MiniStack`.
     pub(crate) fn of_bridge(node: &'a ApiContext) -> Option<Forwarding<'a>> {
-        Forwarding::of(node).filter(|it| it.to.is_bridge)
+        Forwarding::of(node).filter(|it| it.to.is_bridge())
     }
 
     /// Checks the caller, and returns the other emulator's response. Errors are encoded in a form that SDKs can show.
@@ -115,14 +113,14 @@ impl<'a> Forwarding<'a> {
         if let Err(why) = self.check_caller(caller) {
             return refused(why.to_owned());
         }
-        let (request, watch) = TargetWatch::of(&head, request);
+        let (request, watch) = if self.to.is_bridge() {
+            (request, None)
+        } else {
+            TargetWatch::of(&head, request)
+        };
         let response = self.exchange(request).await;
         if let (Some(watch), Ok(response)) = (watch, &response)
-            && let Some(warning) = if self.to.is_bridge {
-                watch.warning_of_bridge()
-            } else {
-                watch.warning(response.headers().contains_key("x-localstack"))
-            }
+            && let Some(warning) = watch.warning(response.headers().contains_key("x-localstack"))
         {
             // If the channel is full, the warning is dropped: the user gets enough others.
             let _ = self.to.warnings.try_send(warning);
@@ -160,7 +158,13 @@ impl<'a> Forwarding<'a> {
                 CHANGE_TIMEOUT
             },
         );
-        let request = json_request(address, method, path, Bytes::new())?.map(Full::new);
+        let mut request = json_request(address, method, path, Bytes::new())?.map(Full::new);
+        let header = if path.starts_with(bridge::OWN_PATHS) {
+            bridge::HEADER_OF_OWN_PATHS
+        } else {
+            bridge::HEADER_OF_CALLS
+        };
+        bridge::add_secret(self.to, header, request.headers_mut());
         let response = timeout(limit, send_request(self.world, address, request)).await;
         let why = match response {
             Ok(Ok((StatusCode::SERVICE_UNAVAILABLE, _))) => "it is not ready".to_owned(),
@@ -193,6 +197,7 @@ impl<'a> Forwarding<'a> {
             .map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse()?;
         remove_hop_headers(request.headers_mut());
+        bridge::add_secret(self.to, bridge::HEADER_OF_CALLS, request.headers_mut());
         let stream = timeout(
             CONNECT_TIMEOUT,
             self.world.network().connect(&self.to.address),

@@ -17,12 +17,13 @@ use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
 use super::execution;
-use super::forwarding::{BRIDGE_AGENT, Forwarding, RESETS_OF_EMULATORS};
+use super::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call, Failure};
 use crate::access::authentication::{Denied, verified_caller};
 use crate::body_memory::Reservation;
+use crate::bridge;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::early_close::CloseGuard;
@@ -66,7 +67,7 @@ impl Sender {
         match request.headers().get(USER_AGENT).map(HeaderValue::as_bytes) {
             Some(b"zonemq-trigger") => Sender::Trigger,
             Some(agent)
-                if agent.starts_with(BRIDGE_AGENT.as_bytes())
+                if agent.starts_with(bridge::AGENT.as_bytes())
                     && Forwarding::of_bridge(node).is_some() =>
             {
                 Sender::Bridge

@@ -149,6 +149,9 @@ fn message(topic: &TopicDetails) -> Value {
 fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     let subscription = &subscriber.subscription;
     let (protocol, endpoint) = match &subscriber.http_endpoint {
+        Some(server) if server.is_function() => {
+            (server.protocol(), json!({"arn": server.address()}))
+        }
         Some(server) => (
             server.scheme().as_str(),
             json!({"url": without_password(&server.url)}),

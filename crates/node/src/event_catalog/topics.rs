@@ -114,7 +114,7 @@ impl SubscriberInfo {
             id: subscriber.id.to_string(),
             protocol: server.map_or("sqs", |server| server.protocol()),
             endpoint: match server {
-                Some(server) => without_password(&server.url),
+                Some(server) => without_password(server.address()),
                 None => subscription.queue.name.clone(),
             },
             queue_arn: server.is_none().then(|| subscription.queue.arn()),

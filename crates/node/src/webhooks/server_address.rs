@@ -11,12 +11,13 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use http_body_util::Full;
 use rustls::pki_types::ServerName;
-use zonemq_queue::topics::endpoint::Scheme;
+use zonemq_queue::topics::endpoint::{Scheme, function_in};
 use zonemq_sns::{EndpointUrl, without_password};
 use zonemq_world::{Address, AnyStream, AnyWorld, Host, Network, World};
 
 use super::context::WebhookContext;
 use super::tls::Tls;
+use crate::bridge;
 use crate::tls::authorities::Authorities;
 
 /// Why a server cannot be reached.
@@ -32,6 +33,8 @@ pub(super) enum AddressError {
     NotAllowed { host: String },
     #[error("{host} is a node of this cluster, not an HTTP endpoint")]
     OwnNode { host: String },
+    #[error("functions run only with --other-services ministack")]
+    NoFunctions,
 }
 
 /// A server to which this node may connect.
@@ -42,12 +45,27 @@ pub(super) struct Server {
     /// The name that the server's certificate must have, if the URL uses TLS.
     tls_name: Option<ServerName<'static>>,
     uri: Uri,
+    /// Headers that each request gets.
+    headers: HeaderMap,
 }
 
 impl Server {
     pub(super) async fn find(node: &WebhookContext, url: &str) -> Result<Server, AddressError> {
         let (world, config) = (&node.world, &node.config);
         let no_url = || AddressError::NoUrl(without_password(url));
+        if let Some(arn) = function_in(url) {
+            let ministack = config.other_services.as_ref().filter(|it| it.is_bridge());
+            let ministack = ministack.ok_or(AddressError::NoFunctions)?;
+            let (address, mut headers) = (ministack.address.clone(), HeaderMap::new());
+            bridge::add_secret(ministack, bridge::HEADER_OF_OWN_PATHS, &mut headers);
+            let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
+            return Ok(Server {
+                address,
+                tls_name: None,
+                uri: uri.parse().map_err(|_| no_url())?,
+                headers,
+            });
+        }
         let uri: Uri = url.parse().map_err(|_| no_url())?;
         let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url).ok_or_else(no_url)?;
         let named: Address = format!("{host}:{port}").parse().map_err(|_| no_url())?;
@@ -84,6 +102,7 @@ impl Server {
             address: address.into(),
             tls_name,
             uri,
+            headers: HeaderMap::new(),
         })
     }
 
@@ -93,6 +112,7 @@ impl Server {
             address: address.into(),
             tls_name: None,
             uri: Uri::from_static("http://server.test/"),
+            headers: HeaderMap::new(),
         }
     }
 
@@ -143,6 +163,7 @@ impl Server {
         let path = self.uri.path_and_query().cloned();
         head.uri = path.map_or_else(|| Uri::from_static("/"), Uri::from);
         self.write_host(&mut head.headers);
+        head.headers.extend(self.headers.clone());
         Request::from_parts(head, Full::new(body))
     }
 

@@ -131,8 +131,15 @@ impl Worker {
         }
     }
 
-    fn topic_policy<'s>(&self, state: &'s State) -> Option<&'s str> {
-        state.topics().get(&self.topic)?.delivery_policy()
+    fn policy(&self, state: &State, server: &HttpEndpoint) -> DeliveryPolicy {
+        if server.is_function() {
+            return DeliveryPolicy::of_function();
+        }
+        let of_topic = state
+            .topics()
+            .get(&self.topic)
+            .and_then(|it| it.delivery_policy());
+        DeliveryPolicy::of(of_topic, server.delivery_policy.as_deref())
     }
 
     /// Delivers messages until the subscription is deleted or the node stops. For an unconfirmed subscription, only asks
@@ -176,9 +183,8 @@ impl Worker {
         self.service.group.read(|state| {
             let subscriber = state.topics().subscriber(&self.topic, self.subscription)?;
             let server = subscriber.http_endpoint.clone()?;
-            let own = server.delivery_policy.as_deref();
             Some(DeliverySettings {
-                policy: DeliveryPolicy::of(self.topic_policy(state), own),
+                policy: self.policy(state, &server),
                 subscriber,
                 server,
             })
@@ -198,17 +204,13 @@ impl Worker {
 
     /// Sends the endpoint an `UnsubscribeConfirmation`, which says that its subscription has ended.
     pub(super) async fn notify_end(self, ended: Subscriber) {
-        let Some(server) = &ended.http_endpoint else {
+        let Some(server) = ended.http_endpoint.as_ref().filter(|it| !it.is_function()) else {
             return;
         };
         let (id, now) = self.new_id_and_time();
         let confirmation =
             |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
-        let own = server.delivery_policy.as_deref();
-        let policy = self
-            .service
-            .group
-            .read(|state| DeliveryPolicy::of(self.topic_policy(state), own));
+        let policy = self.service.group.read(|state| self.policy(state, server));
         let what = "was not told that its subscription has ended";
         self.notify(server, &policy, confirmation, what).await;
     }
@@ -406,7 +408,10 @@ impl Worker {
         message: &Notified,
         settings: &DeliverySettings,
     ) -> Option<Request<Bytes>> {
-        let (id, form) = (self.subscription, settings.subscriber.subscription.form);
+        let (id, mut form) = (self.subscription, settings.subscriber.subscription.form);
+        if settings.server.is_function() {
+            form = DeliveryFormat::Envelope;
+        }
         let signature = match form {
             DeliveryFormat::Envelope => self.node.signer.sign_notification(message).await,
             DeliveryFormat::Raw => None,
@@ -478,7 +483,7 @@ impl Worker {
     }
 
     fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
-        let (url, topic) = (without_password(&server.url), &self.topic.name);
+        let (url, topic) = (without_password(server.address()), &self.topic.name);
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
         if self.node.router.failures.admits(&sentence) {
             tracing::warn!("{sentence}");

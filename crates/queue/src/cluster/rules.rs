@@ -23,7 +23,7 @@
 //! | 14 | a message for a spread FIFO queue goes straight to its owner only once the home has said that it forwards no earlier ones; a dead letter keeps the time of its move; a receive can have a limit in bytes. Rules 12 can be raised to these in one step | 0.4.0 |
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
 //! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | 0.5.0 |
-//! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; snapshots have parts for deleted queues and move tasks | 0.7.0 |
+//! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
 //! | 18, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
@@ -235,6 +235,11 @@ impl RulesVersion {
 
     /// Whether the acknowledgement of a channel names the copies that FIFO queues have dropped as duplicates.
     pub(crate) fn acknowledge_duplicates(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether the subscription of a Lambda function is confirmed from the start.
+    pub(crate) fn confirm_functions(self) -> bool {
         self.0 >= 17
     }
 

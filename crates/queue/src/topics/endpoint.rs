@@ -1,5 +1,6 @@
 //! Endpoints of subscriptions: queues and HTTP servers. Messages for an HTTP server wait in an internal queue, so
-//! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm.
+//! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm, and a
+//! Lambda function as one with a [reserved host](function_in).
 //!
 //! The [glossary](crate#glossary) explains *rules*.
 
@@ -20,6 +21,20 @@ pub enum Endpoint {
     Http(String),
     /// An e-mail address. Nothing is sent to it, so its subscription stays pending. Since rules 16.
     Email(EmailProtocol, String),
+}
+
+/// Begins the URL of a Lambda function. It has no port, because that of the server that runs functions changes. No real
+/// host is in the domain `invalid` (RFC 2606).
+const FUNCTIONS: &str = "http://lambda.zonemq.invalid/";
+
+/// The URL under which the Lambda function with this ARN is subscribed.
+pub fn url_of_function(arn: &str) -> String {
+    format!("{FUNCTIONS}{arn}")
+}
+
+/// The ARN in the URL of a Lambda function.
+pub fn function_in(url: &str) -> Option<&str> {
+    url.strip_prefix(FUNCTIONS)
 }
 
 /// The SNS protocols for e-mail.
@@ -120,8 +135,21 @@ impl HttpEndpoint {
 
     /// The name of the protocol in SNS.
     pub fn protocol(&self) -> &'static str {
-        self.email_protocol()
-            .map_or_else(|| self.scheme().as_str(), EmailProtocol::as_str)
+        match self.email_protocol() {
+            Some(protocol) => protocol.as_str(),
+            None if self.is_function() => "lambda",
+            None => self.scheme().as_str(),
+        }
+    }
+
+    /// Whether this is a Lambda function.
+    pub fn is_function(&self) -> bool {
+        function_in(&self.url).is_some()
+    }
+
+    /// The endpoint as the subscriber has named it: a URL with its password, an e-mail address, or an ARN.
+    pub fn address(&self) -> &str {
+        function_in(&self.url).unwrap_or(&self.url)
     }
 
     /// Whether this token confirms the subscription. No token confirms an e-mail address.

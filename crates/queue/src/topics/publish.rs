@@ -190,9 +190,16 @@ impl State {
         id: SubscriptionId,
         texts: &[(&Publication, &LoggedMessage)],
     ) -> usize {
-        let scheme = || self.topics.scheme_of(topic, id);
-        let own = (texts.len() > 1).then(scheme).flatten().map(Part::TextFor);
-        let own = own.and_then(|own| texts.iter().position(|(text, _)| text.part == own));
+        let endpoint = || self.topics.http_endpoint(topic, id);
+        let own = (texts.len() > 1).then(endpoint).flatten().and_then(|it| {
+            let part = Part::TextFor(it.scheme());
+            let is_own = |(text, _): &(&Publication, _)| text.part == part;
+            if it.is_function() {
+                texts.iter().rposition(is_own)
+            } else {
+                texts.iter().position(is_own)
+            }
+        });
         own.unwrap_or(0)
     }
 

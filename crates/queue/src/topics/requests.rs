@@ -12,7 +12,7 @@ use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::state::{Context, State};
 use crate::time::Seconds;
 use crate::topics::command::{TopicCommand, TopicError, TopicOutcome};
-use crate::topics::endpoint::{Confirmation, NewSubscriber, Token};
+use crate::topics::endpoint::{Confirmation, Endpoint, NewSubscriber, Token, function_in};
 
 /// The retention period of an outbox: 14 days, the maximum of SQS. The delivery policy of the endpoint gives up earlier.
 const OUTBOX_RETENTION: Seconds = Seconds(1_209_600);
@@ -162,7 +162,15 @@ impl State {
         let random_id = |ordinal| Identity::derived(context.nonce, context.ordinal, ordinal).id;
         let (id, token) = (SubscriptionId(random_id(0).0), Token(random_id(1).0));
         let now = self.clock.now();
-        let outcome = self.topics.subscribe(topic, id, token, now, new)?;
+        let mut outcome = self.topics.subscribe(topic, id, token, now, new)?;
+        // A function needs no confirmation, so it gets the very next publish.
+        if outcome == TopicOutcome::Pending(id)
+            && matches!(&new.endpoint, Endpoint::Http(url) if function_in(url).is_some())
+            && self.cluster.rules.confirm_functions()
+        {
+            self.confirm(Some(topic), token, Confirmation::Given)?;
+            outcome = TopicOutcome::Subscribed(id);
+        }
         if let (Some(called_at), TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id)) =
             (called_at, &outcome)
         {

@@ -10,7 +10,7 @@ use crate::topics::command::{
     Subscriber, SubscriptionChange, SubscriptionsOf, TopicError, TopicOutcome,
 };
 use crate::topics::endpoint::{
-    Confirmation, EmailProtocol, Endpoint, HttpEndpoint, NewSubscriber, Scheme, Token,
+    Confirmation, EmailProtocol, Endpoint, HttpEndpoint, NewSubscriber, Token,
 };
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Subscription};
 
@@ -41,10 +41,15 @@ impl Topics {
         endpoint.is_some_and(|endpoint| !endpoint.confirmation.is_given())
     }
 
-    /// The scheme of an HTTP subscription. `None` for queues.
-    pub(crate) fn scheme_of(&self, topic: &TopicKey, id: SubscriptionId) -> Option<Scheme> {
-        let endpoint = self.http_endpoints.get(&(topic.clone(), id));
-        endpoint.map(|endpoint| endpoint.scheme())
+    /// The endpoint of a subscription, unless that is a queue.
+    pub(crate) fn http_endpoint(
+        &self,
+        topic: &TopicKey,
+        id: SubscriptionId,
+    ) -> Option<&HttpEndpoint> {
+        self.http_endpoints
+            .get(&(topic.clone(), id))
+            .map(Arc::as_ref)
     }
 
     /// All subscriptions of HTTP endpoints, whether they are confirmed or not.

@@ -113,7 +113,8 @@ pub(crate) fn start(
     }
     command.args(cluster.other_services.words());
     // For warnings about forwarded calls. A restarted node would keep the pipe of a command open that has ended.
-    if cluster.other_services.other_services.is_some() && !cluster.formed {
+    let others = &cluster.other_services;
+    if others.other_services.is_some() && !others.other_services_bridged && !cluster.formed {
         command.stdout(std::io::stderr());
     }
     // Nor has it a setup.

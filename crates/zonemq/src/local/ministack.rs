@@ -1,24 +1,29 @@
-//! Starts `MiniStack` behind its bridge, for `--other-services ministack`. The bridge is Python, and runs in the
-//! environment of `MiniStack`: `bridge/README.md` describes it.
+//! Starts and stops `MiniStack`, for `--other-services ministack`. Its process runs the bridge, which is Python:
+//! `bridge/README.md` describes it.
 
 use std::ffi::OsString;
 use std::fs;
+use std::net::{Ipv4Addr, TcpListener};
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 
 use anyhow::{Context, anyhow};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use serde::de::IgnoredAny;
 use serde_json::json;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, ChildStdin, Command};
 
+use super::bridge::Bridge;
 use super::cluster::{ANY_KEY, Cluster, DataFolder};
 use super::sdk_environment::in_path;
 use crate::failure::Failure;
+use crate::files::key_file;
 use crate::http;
 
-/// The version with which the bridge is tested. `packaging/localstack/ministack.txt` pins it too.
+/// The only version with which the bridge works. `packaging/localstack/ministack.txt` pins it too.
 const VERSION: &str = "1.5.33";
 /// The variables that Python and the runtimes of functions need. `MiniStack` reads many others as its settings.
 const KEPT_VARIABLES: [&str; 8] = [
@@ -34,32 +39,42 @@ const KEPT_VARIABLES: [&str; 8] = [
 
 macro_rules! sources {
     ($($name:literal),*) => {
-        [$(($name, include_str!(concat!("../../bridge/", $name)))),*]
+        &[$(($name, include_str!(concat!("../../bridge/", $name)))),*]
     };
 }
-const SOURCES: [(&str, &str); 9] = sources![
-    "clients.py",
+const SOURCES: &[(&str, &str)] = sources![
+    "alarms.py",
+    "client.py",
     "events.py",
+    "functions.py",
+    "gate.py",
     "lines.py",
     "main.py",
-    "mirror.py",
-    "proxy.py",
-    "shadows.py",
+    "mappings.py",
+    "outbox.py",
+    "patches.py",
+    "pipe_targets.py",
+    "server.py",
+    "stack_queues.py",
+    "stack_topics.py",
     "stacks.py",
-    "starter.py"
+    "stand_ins.py",
+    "tasks.py",
+    "views.py"
 ];
 
-/// The processes of the bridge and of `MiniStack`. They end when this is dropped, or when this process ends in any way,
-/// since that closes their input.
+/// The process of `MiniStack`. It ends with its functions when this is dropped, or when this process ends in any way,
+/// since that closes its input.
 #[derive(Debug)]
 pub(crate) struct Ministack {
-    bridge: Child,
+    process: Child,
+    /// The process group, until it has been killed.
+    group: Option<Pid>,
     _input: ChildStdin,
-    output: Lines<BufReader<ChildStdout>>,
 }
 
 impl Ministack {
-    /// Starts it if the cluster's options ask for that, and replaces them by the address of the bridge.
+    /// Starts it if the cluster's options ask for that, and replaces them by its address.
     pub(crate) async fn start_for(
         folder: &DataFolder,
         cluster: &mut Cluster,
@@ -69,6 +84,12 @@ impl Ministack {
         }
         let (python, home) = (python()?, folder.path().join("ministack"));
         write_sources(&home).with_context(|| format!("{} cannot be written", home.display()))?;
+        // Requests wait at this socket while Python starts.
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
+        let listener = listener.context("no port is free for MiniStack")?;
+        let address = listener.local_addr().context("MiniStack has no port")?;
+        cluster.other_services.other_services = Some(address.to_string());
+        cluster.other_services.other_services_bridged = true;
         let kept = KEPT_VARIABLES
             .into_iter()
             .filter_map(|name| Some((name, std::env::var_os(name)?)));
@@ -78,51 +99,63 @@ impl Ministack {
             .envs(kept)
             .envs(variables(cluster, &home))
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
+            .stdout(OwnedFd::from(listener))
             .process_group(0)
             .spawn();
-        let mut bridge =
+        let mut process =
             spawned.with_context(|| format!("{} cannot be started", python.display()))?;
-        let pipes = bridge.stdin.take().zip(bridge.stdout.take());
-        let (mut input, output) = pipes.context("the bridge to MiniStack has no pipes")?;
-        // If the bridge has ended already, the missing port says so.
+        let mut input = process.stdin.take().context("MiniStack has no input")?;
+        // If the process has ended already, `until_ready` says so.
         let _ = input.write_all(settings(folder, cluster)?.as_bytes()).await;
-        let mut ministack = Ministack {
-            bridge,
+        let group = process.id().and_then(|id| i32::try_from(id).ok());
+        Ok(Some(Ministack {
+            process,
+            group: group.map(Pid::from_raw),
             _input: input,
-            output: BufReader::new(output).lines(),
-        };
-        let port: u16 = (ministack.next_line().await?.parse())
-            .context("the bridge to MiniStack has named no port")?;
-        cluster.other_services.other_services = Some(format!("127.0.0.1:{port}"));
-        cluster.other_services.other_services_bridged = true;
-        Ok(Some(ministack))
+        }))
     }
 
-    /// Waits until `MiniStack` answers. The bridge has its own timeout for that.
-    pub(crate) async fn until_ready(&mut self) -> Result<(), Failure> {
-        self.next_line().await.map(drop)
+    /// Waits until `MiniStack` answers.
+    pub(crate) async fn until_ready(&mut self, bridge: &Bridge) -> Result<(), Failure> {
+        match bridge.call::<IgnoredAny>("ready", &()).await {
+            Ok(_) => Ok(()),
+            Err(error) if error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => {
+                Err(error.context("MiniStack did not start").into())
+            }
+            // The process has printed the reason.
+            Err(_) if self.ended().await.code() == Some(Failure::USAGE.into()) => {
+                Err(Failure::usage("MiniStack did not start"))
+            }
+            Err(_) => Err(anyhow!("MiniStack did not start. {}", how_to_install()).into()),
+        }
     }
 
-    async fn next_line(&mut self) -> Result<String, Failure> {
-        let line = self.output.next_line().await.ok().flatten();
-        line.ok_or_else(|| anyhow!("MiniStack did not start. {}", how_to_install()).into())
+    /// Waits until the process ends by itself, and ends its functions.
+    pub(crate) async fn ended(&mut self) -> ExitStatus {
+        let status = self.process.wait().await.unwrap_or_default();
+        self.kill();
+        status
+    }
+
+    fn kill(&mut self) {
+        if let Some(group) = self.group.take() {
+            // An error means that all of its processes have ended.
+            let _ = killpg(group, Signal::SIGKILL);
+        }
     }
 }
 
 impl Drop for Ministack {
     fn drop(&mut self) {
-        // At once, because their folder is removed next. The bridge has not been waited for, so the id is still its own.
-        if let Some(leader) = self.bridge.id().and_then(|id| i32::try_from(id).ok()) {
-            let _ = killpg(Pid::from_raw(leader), Signal::SIGKILL);
-        }
+        // At once, because its folder is removed next.
+        self.kill();
     }
 }
 
 fn how_to_install() -> String {
     format!(
-        "Install it into an environment of its own, because it pins botocore: `pipx install ministack=={VERSION}`, or \
-         `uv tool install ministack=={VERSION}`"
+        "Install it into an environment of its own, because it pins botocore: `pipx install --force \
+         'ministack[full]=={VERSION}'`, or `uv tool install 'ministack[full]=={VERSION}'`"
     )
 }
 
@@ -175,7 +208,6 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         ("BIND_HOST", "127.0.0.1".to_owned()),
         ("IOT_MTLS_ENABLED", "0".to_owned()),
         ("SFTP_ENABLED", "0".to_owned()),
-        ("LOG_LEVEL", "WARNING".to_owned()),
         // At its start, it would remove the containers of the user's own MiniStack.
         ("DOCKER_HOST", format!("unix://{nowhere}")),
         // No function may call AWS, or find the user's keys.
@@ -197,21 +229,17 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         .collect()
 }
 
-/// The line that the bridge reads first. A command line would show the secret to other users.
+/// The line that the bridge reads first. A command line would show its secrets to other users, and variables to functions.
 fn settings(folder: &DataFolder, cluster: &Cluster) -> Result<String, Failure> {
     let key = cluster.credentials(folder)?.map(|it| it.key);
-    let nodes: Vec<String> = cluster
-        .nodes
-        .iter()
-        .map(|it| http::url(it.api, ""))
-        .collect();
+    let nodes = cluster.nodes.iter().map(|it| http::url(it.api, ""));
     let settings = json!({
         "version": VERSION,
-        "nodes": nodes,
-        "account": cluster.service.account,
-        "region": cluster.service.region,
-        "key": key.as_ref().map_or(ANY_KEY, |it| &it.id),
-        "secret": key.as_ref().map_or(ANY_KEY, |it| it.secret.expose()),
+        "advice": how_to_install(),
+        "secret": key_file::read_file(&folder.key_file())?.bridge_secret().expose(),
+        "nodes": nodes.collect::<Vec<_>>(),
+        "regional": cluster.regional.map(|it| http::url(it, "")),
+        "key": key.as_ref().map(|it| [&it.id, it.secret.expose()]),
     });
     Ok(format!("{settings}\n"))
 }
@@ -222,9 +250,12 @@ mod tests {
 
     #[test]
     fn image_and_manual_name_the_tested_version() {
-        let pin = format!("ministack=={VERSION}");
+        let (pin, full) = (
+            format!("ministack=={VERSION}"),
+            format!("ministack[full]=={VERSION}"),
+        );
         assert!(include_str!("../../../../packaging/localstack/ministack.txt").contains(&pin));
-        assert!(include_str!("../../../../docs/emulators.md").contains(&pin));
+        assert!(include_str!("../../../../docs/emulators.md").contains(&full));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The local cluster: its folder, its nodes' processes, and which of them were stopped on purpose.
 
+pub(crate) mod bridge;
 pub(crate) mod children;
 pub(crate) mod cluster;
 pub(crate) mod hints;

@@ -129,18 +129,19 @@ pub(crate) async fn start_here(
     port: u16,
     traffic: Option<mpsc::Sender<Traffic>>,
 ) -> Result<RegionalRouter, Failure> {
+    let key = key_file::read_file(&folder.key_file())?;
+    let other_services = cluster
+        .other_services
+        .for_server(Some(&key), output::error_text);
     let config = RouterConfig {
         address: listened(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
-        keys: vec![key_file::read_file(&folder.key_file())?],
+        keys: vec![key],
         host_names: Vec::new(),
         tls: cluster.service.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic,
-        other_services: cluster
-            .other_services
-            .for_server(output::error_text)
-            .map(|to| (to, cluster.service.host_names.clone())),
+        other_services: other_services.map(|to| (to, cluster.service.host_names.clone())),
     };
     let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.context("the router cannot be started")?;

@@ -1,6 +1,7 @@
 //! `zonemq up`: starts the local cluster, waits until it is ready, and, without --detach, runs until Ctrl-C.
 
 mod functions;
+mod other_services;
 mod restore;
 mod supervision;
 
@@ -15,6 +16,7 @@ use tempfile::TempDir;
 use zonemq_faults::chaos::Behaviour;
 use zonemq_node::Setup;
 
+use self::other_services::OtherServices;
 pub(crate) use self::restore::RestoreArgs;
 use self::supervision::{supervise, wait_until_ready};
 use crate::client::operator::local_client;
@@ -25,12 +27,11 @@ use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, ShapeArgs};
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
-use crate::local::ministack::Ministack;
 use crate::local::{parent_process, ports, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::operate::{ca, ignored_input};
-use crate::options::other_services::{self, OtherServicesArgs};
+use crate::options::other_services::{OtherServicesArgs, hidden};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs, Switch};
 use crate::setup::init_scripts::ScriptRunner;
@@ -40,7 +41,7 @@ use crate::terminal::output::{hold_errors, print_error, print_line, release_erro
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
-#[command(mut_args(other_services::hidden))]
+#[command(mut_args(hidden))]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
@@ -175,7 +176,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;
-    let mut ministack = Ministack::start_for(&folder, &mut cluster).await?;
+    let mut others = OtherServices::start(&folder, &mut cluster).await?;
     let setup = plan.for_nodes(args.temporary);
     folder.save_setup(&setup)?;
 
@@ -203,9 +204,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         if cluster.service.tls.is_some() {
             ca::save(&folder, &cluster).await?;
         }
-        if let Some(ministack) = &mut ministack {
-            ministack.until_ready().await?;
-        }
+        others.until_ready(&folder, &cluster).await?;
         set_up(&folder, &cluster, &plan, setup).await?;
         if let Some(address) = cluster.regional
             && let Err(error) = router::start(&folder, &cluster, address, lifetime).await
@@ -232,6 +231,10 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         return ready.map(drop);
     }
     let triggers = ready?;
+    if args.is_internal() {
+        // `with` calls the functions itself, at the address of its command.
+        others.stop_triggers().await;
+    }
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // Programs expect a single line.
     let announce = |news: &str| {
@@ -242,15 +245,18 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     if lifetime == Lifetime::Detached {
         return Ok(());
     }
+    let mut result = Ok(());
     tokio::select! {
         ended = supervise(&folder, &mut children, announce) => return ended,
+        failure = others.failed(&cluster) => result = Err(failure),
         () = stop.received() => announce("Stopping."),
         () = &mut orphaned => {}
     }
     if let Some(triggers) = triggers {
         triggers.stop_soon().await;
     }
-    stop_all(&folder, &cluster).await
+    others.stop_triggers().await;
+    stop_all(&folder, &cluster).await.and(result)
 }
 
 async fn print_ready(

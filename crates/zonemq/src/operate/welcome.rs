@@ -42,7 +42,12 @@ pub(super) fn print_welcome(
         "Ready in {:.2} s. For AWS SDKs and the AWS CLI (version 1 also needs --endpoint-url):\n",
         took.as_secs_f64()
     );
-    let variables = cluster.sdk_variables(folder, regional.unwrap_or(cluster.first_address()))?;
+    let address = regional.unwrap_or(cluster.first_address());
+    // Without this variable, SDKs would call the other services at AWS.
+    if cluster.other_services.other_services.is_some() {
+        print_line!("export AWS_ENDPOINT_URL={}", cluster.endpoint(address));
+    }
+    let variables = cluster.sdk_variables(folder, address)?;
     let variables: Vec<String> = variables
         .iter()
         .map(|(name, value)| format!("{name}={value}"))

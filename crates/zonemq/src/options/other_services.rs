@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use zonemq_keys::ClusterKey;
 use zonemq_node::OtherServices;
 use zonemq_world::Address;
 
@@ -21,7 +22,7 @@ pub(crate) const MINISTACK: &str = "ministack";
 #[expect(clippy::struct_field_names, reason = "they name the options")]
 pub(crate) struct OtherServicesArgs {
     /// Pass requests for other AWS services, such as S3, to the emulator at this address: `http://127.0.0.1:5000`. With
-    /// `ministack`, zonemq starts that emulator, and its events and stacks reach zonemq's queues and topics
+    /// `ministack`, zonemq starts that emulator, and its stacks, events and functions use zonemq's queues and topics
     #[arg(long, value_name = "URL", value_parser = emulator)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) other_services: Option<String>,
@@ -33,7 +34,7 @@ pub(crate) struct OtherServicesArgs {
     #[arg(long, hide = true)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) other_services_from_private: bool,
-    /// The emulator is the bridge to `MiniStack`
+    /// The emulator is `MiniStack` with the bridge
     #[arg(long, hide = true)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) other_services_bridged: bool,
@@ -104,8 +105,12 @@ impl OtherServicesArgs {
         }
     }
 
-    /// The setting of a node or router. `print` gets each of its warnings once.
-    pub(crate) fn for_server(&self, print: fn(&str)) -> Option<OtherServices> {
+    /// The setting of a node or router with this cluster key. `print` gets each of its warnings once.
+    pub(crate) fn for_server(
+        &self,
+        key: Option<&ClusterKey>,
+        print: fn(&str),
+    ) -> Option<OtherServices> {
         // It was parsed before.
         let address = self
             .other_services
@@ -130,7 +135,9 @@ impl OtherServicesArgs {
                 .filter(|_| self.other_services_from_private)
                 .filter_map(|it| it.parse().ok())
                 .collect(),
-            is_bridge: self.other_services_bridged,
+            bridge_secret: key
+                .filter(|_| self.other_services_bridged)
+                .map(ClusterKey::bridge_secret),
             is_only_for_sts: self.other_services.is_none(),
             warnings,
         })

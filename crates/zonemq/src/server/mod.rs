@@ -240,6 +240,9 @@ fn config(
         Some(bytes) => MemoryBudget(bytes),
         None => memory_limit::default_budget(args.nodes_on_machine),
     };
+    let other_services = args
+        .other_services
+        .for_server(keys.cluster.first(), crate::terminal::output::text);
     NodeConfig {
         recorder: Recorder::default(),
         progress,
@@ -308,9 +311,7 @@ fn config(
         sns_certificate_host: args.service.topics.sns_certificate_host.clone(),
         webhooks_to: args.service.topics.webhooks_to(),
         webhooks_ca: Authorities::default(),
-        other_services: args
-            .other_services
-            .for_server(crate::terminal::output::text),
+        other_services,
         clock_command: if args.enable_faults {
             ClockCommand::FromHere
         } else {

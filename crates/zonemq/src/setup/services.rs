@@ -4,7 +4,7 @@ use crate::local::ministack;
 use crate::options::other_services::{MINISTACK, OtherServicesArgs};
 use crate::terminal::output::print_error;
 
-/// zonemq has these. `MiniStack` needs them too, for its shadows of queues and topics, and for the rest of STS.
+/// zonemq has these. `MiniStack` offers them too, for text messages, mobile push and the rest of STS.
 const OWN: [&str; 3] = ["sqs", "sns", "sts"];
 /// `MiniStack` runs code for the services whose names begin like this, as plain processes.
 const RUN_CODE: [&str; 6] = [

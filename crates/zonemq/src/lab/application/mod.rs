@@ -11,9 +11,12 @@ mod traffic;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use ::http::HeaderValue;
+use ::http::header::USER_AGENT;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use zonemq_node::Traffic;
+use zonemq_node::bridge::AGENT_OF_SETTINGS;
 use zonemq_scenario::{Load, Scenario};
 use zonemq_trigger::USER_AGENT as TRIGGER;
 use zonemq_workload::{Recorder, Stopwatch, check_expectations};
@@ -90,6 +93,11 @@ fn scenario(name: &str) -> Result<Scenario, Failure> {
     Ok(scenario)
 }
 
+/// Whether a request is one of `MiniStack` for a stack or an alarm. Its events are requests of the application.
+fn is_for_settings(user_agent: Option<&HeaderValue>) -> bool {
+    user_agent.is_some_and(|it| it.as_bytes().starts_with(AGENT_OF_SETTINGS.as_bytes()))
+}
+
 async fn play(
     args: &WithArgs,
     scenario: &Scenario,
@@ -111,9 +119,13 @@ async fn play(
     let mut note = |traffic: Traffic| match traffic {
         // Triggers poll from the start, whatever the command does.
         Traffic::Began { user_agent } => {
-            if first_request.borrow().is_none() && user_agent.is_none_or(|it| it != TRIGGER) {
+            let is_first =
+                first_request.borrow().is_none() && !is_for_settings(user_agent.as_ref());
+            if is_first && user_agent.is_none_or(|it| it != TRIGGER) {
                 first_request.send_replace(Some(Instant::now()));
             }
+        }
+        Traffic::Ended(exchange) if is_for_settings(exchange.request.headers().get(USER_AGENT)) => {
         }
         Traffic::Ended(exchange) => {
             let Some(origin) = *first_request.borrow() else {

@@ -6,11 +6,14 @@
 //!    itself and not in its `up`, so that their requests take the same way as those of its command.
 //! 3. `up --detach` leaves a process for them (`detached.rs`).
 //! 4. The state of each function and its failed calls are posted to the nodes (`reports.rs`).
+//! 5. The event source mappings of `MiniStack` come and go while a cluster runs, and so do their triggers (`mappings.rs`).
 
 pub(crate) mod detached;
+pub(crate) mod mappings;
 mod reports;
 pub(crate) mod running;
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
@@ -21,7 +24,7 @@ use zonemq_trigger::{Batching, FunctionUrl, Mapping, Source};
 use self::running::{Connection, Triggers, connection, local_connection};
 use crate::client::view::View;
 use crate::failure::Failure;
-use crate::local::cluster::DataFolder;
+use crate::local::cluster::{Cluster, DataFolder};
 use crate::options::{ClusterArgs, account, queue_name, seconds};
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
@@ -117,15 +120,27 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
     let running = triggers.start();
     stop.received().await;
     print_error!("stopping after the open calls. A second Ctrl-C ends them at once");
-    let totals = running.stop(stop.received()).await;
-    let totals =
-        totals.context("the messages of the open calls return after their visibility timeout")?;
+    let outcome = running.stop(stop.received()).await;
+    if outcome.has_given_up_calls {
+        return Err(anyhow!(
+            "the messages of the open calls return after their visibility timeout"
+        )
+        .into());
+    }
     print_line!(
         "Deliveries of messages: {} succeeded, {} failed.",
-        totals.succeeded,
-        totals.failed
+        outcome.totals.succeeded,
+        outcome.totals.failed
     );
     Ok(())
+}
+
+/// The regional address of `zonemq with`, whose router is known only to the command's environment.
+fn address_under_with(cluster: &Cluster) -> Option<SocketAddr> {
+    let url = std::env::var("AWS_ENDPOINT_URL_SQS").ok()?;
+    let address: SocketAddr = url.split_once("://")?.1.parse().ok()?;
+    let is_of_with = cluster.temporary && !cluster.audience.is_of_tests();
+    (is_of_with && address != cluster.first_address()).then_some(address)
 }
 
 /// The node at `--endpoint` is asked first, and the other nodes after it has failed.
@@ -137,7 +152,7 @@ async fn connection_of(args: &ClusterArgs) -> Result<Connection, Failure> {
                 anyhow!("no node of the cluster is running: start it with `zonemq up`").into(),
             );
         }
-        return local_connection(&folder, &cluster, None);
+        return local_connection(&folder, &cluster, address_under_with(&cluster));
     }
     let view = View::of(args).await?;
     let named = view

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use zonemq_admin::functions::FunctionState;
 use zonemq_keys::{AccessKey, Secret};
 use zonemq_trigger::{Mapping, Service, SqsError, StartError, Totals, Trigger};
 
@@ -18,14 +19,17 @@ use crate::local::router;
 use crate::terminal::output::print_error;
 
 /// The time for open calls when a server stops. Docker kills a container after twice as long.
-const GRACE: Duration = Duration::from_secs(5);
+pub(super) const GRACE: Duration = Duration::from_secs(5);
 
 /// The ways to a cluster.
+#[derive(Clone)]
 pub(crate) struct Connection {
     pub(super) sqs: Service,
     client: Client,
     /// The URL of each node, for reports.
     nodes: Vec<String>,
+    /// The client that calls functions, if their server needs a special one.
+    pub(super) caller: Option<reqwest::Client>,
 }
 
 /// SQS at the URLs of these nodes, with the key and the trust of this client.
@@ -47,7 +51,12 @@ pub(crate) fn connection(
         now: http::now,
     };
     let client = client.clone();
-    Ok(Connection { sqs, client, nodes })
+    Ok(Connection {
+        sqs,
+        client,
+        nodes,
+        caller: None,
+    })
 }
 
 /// SQS of a local cluster: at this `only` address, or else at its regional address and then at each node.
@@ -82,6 +91,31 @@ pub(crate) struct Running {
     tasks: JoinSet<Totals>,
     /// Stops after the triggers, so that it posts their last calls.
     poster: (watch::Sender<bool>, JoinSet<()>),
+    reports: watch::Sender<Reports>,
+}
+
+/// What triggers have done until they stopped.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// Without those of triggers whose open calls were given up.
+    pub(crate) totals: Totals,
+    pub(crate) has_given_up_calls: bool,
+    /// One sentence for each function that has failed.
+    pub(crate) failures: Vec<String>,
+    pub(crate) states: Vec<FunctionState>,
+    /// The warnings of triggers that are quiet, each as its line.
+    pub(crate) unprinted_warnings: Vec<String>,
+}
+
+impl Outcome {
+    pub(crate) fn and(mut self, other: Outcome) -> Outcome {
+        self.totals += other.totals;
+        self.has_given_up_calls |= other.has_given_up_calls;
+        self.failures.extend(other.failures);
+        self.states.extend(other.states);
+        self.unprinted_warnings.extend(other.unprinted_warnings);
+        self
+    }
 }
 
 impl Triggers {
@@ -95,9 +129,12 @@ impl Triggers {
             let name = (function.as_ref())
                 .map_or_else(|| mapping.queue.clone(), |it| format!("function {it}"));
             let function = function.unwrap_or_else(|| mapping.url.function_name());
-            let caller = Client::trusting(&mapping.url.origin(), None)?
-                .pool()?
-                .clone();
+            let caller = match &connection.caller {
+                Some(caller) => caller.clone(),
+                None => Client::trusting(&mapping.url.origin(), None)?
+                    .pool()?
+                    .clone(),
+            };
             let trigger = Trigger::new(mapping, service.clone(), caller).await;
             let trigger = trigger.map_err(|error| match error {
                 StartError::Queue(SqsError::Unavailable(..)) => anyhow!("{name}: {error}").into(),
@@ -127,14 +164,9 @@ impl Triggers {
         })
     }
 
-    /// Prints nothing if `is_quiet`, and leaves the warnings in the [reports](Self::reports).
+    /// Prints nothing if `is_quiet`, and leaves the warnings in the [`Outcome`].
     pub(crate) fn quiet_if(self, is_quiet: bool) -> Triggers {
         Triggers { is_quiet, ..self }
-    }
-
-    /// What will have gone wrong. It can still be read after the triggers have stopped.
-    pub(crate) fn reports(&self) -> watch::Receiver<Reports> {
-        self.reports.subscribe()
     }
 
     pub(crate) fn start(self) -> Running {
@@ -163,13 +195,14 @@ impl Triggers {
             stop,
             tasks,
             poster,
+            reports: self.reports,
         }
     }
 }
 
 impl Running {
-    /// Receives no more, and waits for the open calls. `None` if the `limit` comes first.
-    pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Option<Totals> {
+    /// Receives no more, and waits for the open calls until the `limit`.
+    pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Outcome {
         self.stop.send_replace(true);
         let each = tokio::select! {
             each = self.tasks.join_all() => Some(each),
@@ -185,14 +218,21 @@ impl Running {
             );
         }
         let mut totals = Totals::default();
-        for one in each? {
-            totals += one;
+        for one in each.iter().flatten() {
+            totals += *one;
         }
-        Some(totals)
+        let reports = self.reports.borrow();
+        Outcome {
+            totals,
+            has_given_up_calls: each.is_none(),
+            failures: reports.summary(),
+            states: reports.states(),
+            unprinted_warnings: reports.unprinted_warnings.clone(),
+        }
     }
 
     /// The same before a server stops, which waits for a few seconds at most.
-    pub(crate) async fn stop_soon(self) -> Option<Totals> {
+    pub(crate) async fn stop_soon(self) -> Outcome {
         self.stop(tokio::time::sleep(GRACE)).await
     }
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use serde::de::IgnoredAny;
 use tokio::process::Child;
 use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
@@ -20,10 +21,13 @@ use super::{leftovers, summary};
 use crate::client::chaos;
 use crate::client::view::View;
 use crate::failure::Failure;
+use crate::http;
+use crate::local::bridge::Bridge;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::sdk_environment::{SdkEnvironment, command_for};
 use crate::local::temporary_cluster::TemporaryCluster;
 use crate::local::{launch, router};
+use crate::operate::trigger::mappings::Mappings;
 use crate::operate::trigger::running::{Triggers, local_connection};
 use crate::setup::queue_file::Functions;
 use crate::terminal::output::{error_text, print_error};
@@ -44,7 +48,7 @@ pub(crate) struct Runner {
     pub(crate) up: Vec<OsString>,
     command: Vec<OsString>,
     functions: Functions,
-    /// How many requests their triggers have made in the last run.
+    /// How many requests the triggers have made in the last run, apart from one for each delivery.
     requests_of_triggers: u64,
     /// The warnings of their triggers in all unattended runs.
     pub(super) unprinted_warnings: BTreeSet<String>,
@@ -199,23 +203,29 @@ impl Runner {
         )?;
         let connection = local_connection(folder, cluster, regional)?;
         let triggers = Triggers::check(self.functions.mappings(), &connection).await?;
-        let (reports, triggers) = (
-            triggers.reports(),
-            triggers.quiet_if(unattended.is_some()).start(),
-        );
-        let code = self.run_in(&environment, unattended.as_ref()).await;
-        self.requests_of_triggers = triggers.stop_soon().await.unwrap_or_default().requests;
-        let warnings = reports.borrow().unprinted_warnings.clone();
-        self.unprinted_warnings.extend(warnings);
+        let triggers = triggers.quiet_if(unattended.is_some()).start();
+        let bridge = Bridge::of(folder, cluster)?;
+        if let Some((bridge, address)) = bridge.as_ref().zip(regional) {
+            let url = http::url(address, "");
+            let told = bridge.call::<IgnoredAny>("address", &url).await;
+            told.context("MiniStack has not taken the regional address")?;
+        }
+        let mappings = Mappings::follow(bridge, &connection, unattended.is_some());
+        let code = self
+            .run_in(&environment, unattended.as_ref(), &mappings)
+            .await;
+        let (of_file, of_ministack) = tokio::join!(triggers.stop_soon(), mappings.stop_soon());
+        let called = of_file.and(of_ministack);
+        // An application may consist of functions alone, so a receive with a message counts as its request.
+        let deliveries = called.totals.succeeded + called.totals.failed;
+        self.requests_of_triggers = called.totals.requests.saturating_sub(deliveries);
+        self.unprinted_warnings.extend(called.unprinted_warnings);
         if let Some(router) = router {
             router.shutdown().await;
         }
         if self.gives_hints && code.as_ref().is_ok_and(|code| *code != Some(0)) {
-            let (failures, states) = {
-                let reports = reports.borrow();
-                (reports.summary(), reports.states())
-            };
-            let summary = summary::of(&View::local(folder, cluster)?, failures, &states).await;
+            let view = View::local(folder, cluster)?;
+            let summary = summary::of(&view, called.failures, &called.states).await;
             match (summary, unattended) {
                 (None, _) => {}
                 (Some(text), None) => error_text(&text),
@@ -232,6 +242,7 @@ impl Runner {
         &mut self,
         environment: &SdkEnvironment,
         unattended: Option<&Unattended>,
+        mappings: &Mappings,
     ) -> Result<Option<u8>, Failure> {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(Failure::usage("name a command after --"));
@@ -251,22 +262,44 @@ impl Runner {
                 .stderr(shared()?)
                 .process_group(0);
         }
-        match (command.spawn(), unattended) {
-            (Ok(child), None) => self.wait(child).await.map(Some),
-            (Ok(child), Some(Unattended { limit, .. })) => self.wait_at_most(child, *limit).await,
-            (Err(error), _) => {
+        let mut child = match command.spawn() {
+            Ok(child) => child,
+            Err(error) => {
                 print_error!("{} cannot be started: {error}", program.display());
-                Ok(Some(if error.kind() == ErrorKind::NotFound {
+                return Ok(Some(if error.kind() == ErrorKind::NotFound {
                     NOT_FOUND
                 } else {
                     NOT_EXECUTABLE
-                }))
+                }));
             }
+        };
+        let waiting = async {
+            match unattended {
+                None => self.wait(&mut child).await.map(Some),
+                Some(Unattended { limit, .. }) => self.wait_at_most(&mut child, *limit).await,
+            }
+        };
+        tokio::select! {
+            code = waiting => return code,
+            () = mappings.ministack_ended() => {}
         }
+        if let Some(pid) = pid_of(&child) {
+            launch::signal(pid, Signal::SIGTERM)?;
+        }
+        if tokio::time::timeout(STOP_TIMEOUT, child.wait())
+            .await
+            .is_err()
+        {
+            child
+                .kill()
+                .await
+                .context("the command cannot be stopped")?;
+        }
+        Err(anyhow!("the command was stopped, because MiniStack has ended").into())
     }
 
-    async fn wait(&mut self, mut child: Child) -> Result<u8, Failure> {
-        let (pid, mut interrupts) = (pid_of(&child), 0);
+    async fn wait(&mut self, child: &mut Child) -> Result<u8, Failure> {
+        let (pid, mut interrupts) = (pid_of(child), 0);
         loop {
             tokio::select! {
                 ended = child.wait() => return Ok(exit_code(ended.context("cannot wait for the command")?)),
@@ -287,10 +320,10 @@ impl Runner {
     /// Waits for a command that has its own process group, which Ctrl-C does not reach.
     async fn wait_at_most(
         &mut self,
-        mut child: Child,
+        child: &mut Child,
         limit: Duration,
     ) -> Result<Option<u8>, Failure> {
-        let group = pid_of(&child).context("the command has no process")?;
+        let group = pid_of(child).context("the command has no process")?;
         self.group = Some(group);
         let is_interrupted = tokio::select! {
             ended = child.wait() => return Ok(Some(exit_code(ended.context("cannot wait for the command")?))),

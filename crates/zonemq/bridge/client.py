@@ -1,0 +1,193 @@
+"""Calls SQS, SNS and the metrics of queues in zonemq, through their public APIs."""
+
+import asyncio
+import contextlib
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from ministack.core.responses import get_account_id, get_region
+
+# zonemq spares both from chaos. The account of a scenario has only the requests of the first.
+AGENT_OF_MESSAGES = "zonemq-bridge"
+AGENT_OF_SETTINGS = "zonemq-bridge-settings"
+# Longer than a node takes to give up by itself. Only a node that hangs runs into it.
+TIMEOUT_SECONDS = 8
+PATIENCE_SECONDS = 60
+# All other calls of MiniStack wait while its event loop does.
+PATIENCE_IN_LOOP_SECONDS = 2
+RETRY_SECONDS = 0.2
+THROTTLED = ("RequestThrottled", "Throttling")
+
+Json = dict[str, Any]
+
+
+class Scope(NamedTuple):
+    """Both servers keep the resources of each account and region apart."""
+
+    account: str
+    region: str
+
+    @staticmethod
+    def current() -> "Scope":
+        """That of the call or the stack on which MiniStack works."""
+        return Scope(get_account_id(), get_region())
+
+    @staticmethod
+    def of(arn: str) -> "Scope":
+        """The current scope for a text that is no ARN, so that zonemq can refuse it."""
+        parts = arn.split(":")
+        return Scope(parts[4], parts[3]) if len(parts) > 5 else Scope.current()
+
+
+def name_in(arn_or_url: str) -> str:
+    return arn_or_url.rpartition("/")[2].rpartition(":")[2]
+
+
+def url_of_queue(arn: str) -> str:
+    """zonemq ignores the host."""
+    return f"http://localhost/{Scope.of(arn).account}/{name_in(arn)}"
+
+
+class UnavailableError(Exception):
+    """The request can succeed later, and may have had its effect."""
+
+
+class NotConnectedError(UnavailableError):
+    """Nothing listens at the address."""
+
+
+class RefusedError(Exception):
+    """The request has had no effect, and would fail again."""
+
+    def __init__(self, code: str, message: str, status: int = 400, kind: str = "") -> None:
+        super().__init__(message or code)
+        # MiniStack reads these three, as those of its own errors.
+        self.code, self.message, self.status = code, message, status
+        # The name of the exception in SDKs.
+        self.kind = kind or code
+        self.is_missing = any(it in code for it in ("NonExistent", "DoesNotExist", "NotFound"))
+
+
+@contextlib.contextmanager
+def unless_missing() -> Iterator[None]:
+    """Ignores the refusal of a resource that does not exist."""
+    try:
+        yield
+    except RefusedError as error:
+        if not error.is_missing:
+            raise
+
+
+class Call(NamedTuple):
+    scope: Scope
+    service: str
+    operation: str
+    parameters: Json
+
+
+class Zonemq:
+    """Calls the regional address, and the nodes in turn if there is none or nothing listens."""
+
+    def __init__(self, settings: Json) -> None:
+        self.regional: str | None = settings["regional"]
+        self.nodes: list[str] = settings["nodes"]
+        self._node = 0
+        self._key: list[str] | None = settings["key"]
+        self._session: Any = None
+        self._clients: dict[tuple[object, ...], Any] = {}
+        self._creating = threading.Lock()
+
+    def key_of(self, account: str) -> list[str]:
+        """An access key and its secret. Without signatures, twelve digits name their account."""
+        return self._key or [account, "zonemq"]
+
+    def call(
+        self, service: str, operation: str, at: Scope | None = None, **parameters: Any
+    ) -> Json:
+        """Repeats the call while zonemq is unavailable, for as long as this thread may wait."""
+        try:
+            asyncio.get_running_loop()
+            patience = PATIENCE_IN_LOOP_SECONDS
+        except RuntimeError:
+            patience = PATIENCE_SECONDS
+        call = Call(at or Scope.current(), service, operation, parameters)
+        deadline = time.monotonic() + patience
+        while True:
+            try:
+                return self.attempt(call, min(patience, TIMEOUT_SECONDS))
+            except UnavailableError:
+                if time.monotonic() > deadline:
+                    raise
+                time.sleep(RETRY_SECONDS)
+
+    def pages(self, service: str, operation: str, member: str, **parameters: Any) -> Iterator[Any]:
+        """The items of all pages of a list."""
+        while True:
+            page = self.call(service, operation, **parameters)
+            yield from page.get(member, [])
+            if not page.get("NextToken"):
+                return
+            parameters["NextToken"] = page["NextToken"]
+
+    def attempt(self, call: Call, timeout: int = TIMEOUT_SECONDS) -> Json:
+        if regional := self.regional:
+            with contextlib.suppress(NotConnectedError):
+                return self._send(regional, call, timeout)
+        node = self._node
+        try:
+            return self._send(self.nodes[node], call, timeout)
+        except UnavailableError:
+            self._node = (node + 1) % len(self.nodes)
+            raise
+
+    def _send(self, url: str, call: Call, timeout: int) -> Json:
+        # This import takes a third of a second, which users of buckets and tables need not pay.
+        from botocore import exceptions  # noqa: PLC0415
+
+        try:
+            client = self._client(url, call, timeout + call.parameters.get("WaitTimeSeconds", 0))
+            response: Json = getattr(client, call.operation)(**call.parameters)
+        except exceptions.ClientError as error:
+            code, message = (error.response["Error"].get(it, "") for it in ("Code", "Message"))
+            status = error.response["ResponseMetadata"]["HTTPStatusCode"]
+            if status >= 500 or code in THROTTLED:
+                raise UnavailableError(f"zonemq is unavailable: {message}") from error
+            raise RefusedError(code, message, status, type(error).__name__) from error
+        except exceptions.EndpointConnectionError as error:
+            raise NotConnectedError(f"zonemq is unavailable: {error}") from error
+        except (exceptions.ConnectionError, exceptions.HTTPClientError) as error:
+            raise UnavailableError(f"zonemq is unavailable: {error}") from error
+        except Exception as error:
+            # No request can be made of these values, such as half an emoji or an invalid region.
+            raise RefusedError("InvalidParameter", str(error)) from error
+        del response["ResponseMetadata"]
+        return response
+
+    def _client(self, url: str, call: Call, timeout: int) -> Any:
+        from botocore.config import Config  # noqa: PLC0415
+        from botocore.session import Session  # noqa: PLC0415
+
+        has_messages = "message" in call.operation or "publish" in call.operation
+        agent = AGENT_OF_MESSAGES if has_messages else AGENT_OF_SETTINGS
+        identity = (url, call.scope, call.service, agent, timeout)
+        with self._creating:
+            if identity not in self._clients:
+                self._session = self._session or Session()
+                key, secret = self.key_of(call.scope.account)
+                self._clients[identity] = self._session.create_client(
+                    call.service,
+                    call.scope.region,
+                    endpoint_url=url,
+                    aws_access_key_id=key,
+                    aws_secret_access_key=secret,
+                    config=Config(
+                        user_agent=agent,
+                        retries={"total_max_attempts": 1},
+                        connect_timeout=timeout,
+                        read_timeout=timeout,
+                        max_pool_connections=256,
+                    ),
+                )
+            return self._clients[identity]

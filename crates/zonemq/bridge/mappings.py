@@ -1,0 +1,214 @@
+"""The event source mappings of queues. MiniStack keeps them, and zonemq's triggers serve them.
+
+The process of the triggers asks for the enabled mappings in a long poll, and names those that it
+serves. Each trigger posts its batches here, and gets the response of Lambda's Invoke.
+"""
+
+import asyncio
+import contextlib
+import json
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from ministack.core.concurrency import run_reentrant
+from ministack.core.responses import error_response_json
+
+import functions
+from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
+from gate import Response
+from patches import Patches, imported_service, service
+from stacks import Created, ResourceTypes, is_true
+
+DEFAULT_CONCURRENCY = 2
+LONG_POLL_SECONDS = 20
+CHECK_SECONDS = 0.05
+# A trigger that stops waits a second for its open receive.
+STOP_TIMEOUT_SECONDS = 3
+SQS_BATCH = 10
+# The values of the settings that a template leaves out.
+DEFAULTS: Json = {
+    "BatchSize": SQS_BATCH,
+    "Enabled": True,
+    "FilterCriteria": {},
+    "FunctionResponseTypes": [],
+    "MaximumBatchingWindowInSeconds": 0,
+    "ScalingConfig": {},
+}
+
+
+def is_of_queue(mapping: Json) -> bool:
+    return ":sqs:" in str(mapping.get("EventSourceArn"))
+
+
+def check_settings(mapping: Json) -> None:
+    """Refuses what Lambda refuses, and MiniStack accepts."""
+    size, window = int(mapping["BatchSize"]), int(mapping["MaximumBatchingWindowInSeconds"])
+    concurrency = int(mapping["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
+    if not (1 <= size <= 10_000 and 0 <= window <= 300 and 2 <= concurrency <= 1000):
+        raise ValueError(
+            "BatchSize must be from 1 to 10000, MaximumBatchingWindowInSeconds from 0 to 300, "
+            "and MaximumConcurrency from 2 to 1000"
+        )
+    if mapping["EventSourceArn"].endswith(".fifo") and (size > SQS_BATCH or window):
+        raise ValueError("A FIFO queue allows a BatchSize of up to 10, and no batching window")
+    if size > SQS_BATCH and not window:
+        raise ValueError(
+            "A BatchSize above 10 needs a MaximumBatchingWindowInSeconds of at least 1"
+        )
+    for it in mapping["FilterCriteria"].get("Filters", []):
+        with contextlib.suppress(ValueError):
+            if isinstance(json.loads(it.get("Pattern", "")), dict):
+                continue
+        raise ValueError("Invalid filter pattern definition")
+
+
+def settings_of_trigger(mapping: Json) -> Json | None:
+    """`None` if its function must not be called."""
+    function = (
+        is_of_queue(mapping) and mapping["Enabled"] and functions.find(mapping["FunctionArn"])
+    )
+    if not function:
+        return None
+    given = DEFAULTS | mapping
+    concurrency = int(given["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
+    # A throttled call would count as a failure.
+    reserved = service("lambda_svc")._reserved_concurrency(function, function["config"])
+    if reserved == 0:
+        return None
+    return Scope.of(mapping["EventSourceArn"])._asdict() | {
+        "id": mapping["UUID"],
+        "function": function["config"]["FunctionName"],
+        "queue": name_in(mapping["EventSourceArn"]),
+        "batch_size": int(given["BatchSize"]),
+        "window": int(given["MaximumBatchingWindowInSeconds"]),
+        "partial_failures": "ReportBatchItemFailures" in given["FunctionResponseTypes"],
+        "concurrency": min(concurrency, reserved or concurrency),
+        "timeout": int(function["config"].get("Timeout", 3)),
+    }
+
+
+class Mappings:
+    def __init__(self, patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
+        self._zonemq = zonemq
+        # What the triggers serve, or have been told to.
+        self._served: list[Json] = []
+        # Their records by id. A trigger that stops can still post a batch for a deleted mapping.
+        self._records: dict[str, Json] = {}
+        patches.replace("services.lambda_svc", "_poll_sqs")(lambda _: False)
+        patches.replace("services.lambda_svc", "_create_esm")(self._create)
+        patches.replace("services.lambda_svc", "_update_esm")(self._update)
+        patches.replace("services.lambda_svc", "handle_request")(self._handle)
+        types.around("AWS::Lambda::EventSourceMapping")(self._put_of_stack)
+
+    def _check(self, given: Json) -> None:
+        mapping, arn = DEFAULTS | given, given["EventSourceArn"]
+        check_settings(mapping)
+        if not (function := functions.find(mapping.get("FunctionName", ""))):
+            raise ValueError(f"Function not found: {mapping.get('FunctionName')}")
+        if not is_true(mapping["Enabled"]):
+            return
+        found = self._zonemq.call(
+            "sqs",
+            "get_queue_attributes",
+            Scope.of(arn),
+            QueueUrl=url_of_queue(arn),
+            AttributeNames=["VisibilityTimeout"],
+        )
+        visibility = int(found["Attributes"]["VisibilityTimeout"])
+        if visibility < (timeout := int(function["config"].get("Timeout", 3))):
+            raise ValueError(
+                f"Queue visibility timeout: {visibility} seconds is less than Function timeout: "
+                f"{timeout} seconds"
+            )
+
+    def _refusal(self, mapping: Json) -> Any:
+        try:
+            if is_of_queue(mapping):
+                self._check(mapping)
+        except (ValueError, RefusedError) as error:
+            return error_response_json("InvalidParameterValueException", str(error))
+        except UnavailableError as error:
+            return error_response_json("ServiceException", str(error), 500)
+        return None
+
+    def _create(self, create: Callable[..., Any], given: Json) -> Any:
+        return self._refusal(given) or create(given)
+
+    def _update(self, update: Callable[..., Any], uuid: str, given: Json) -> Any:
+        current = service("lambda_svc")._esms.get(uuid, {})
+        return self._refusal(current | given) or update(uuid, given)
+
+    async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
+        """A mapping that is reported as disabled or deleted takes no further message."""
+        response = await handle(*request)
+        if request[0] != "GET" and "/event-source-mappings" in request[1]:
+            await self.until_stopped()
+        return response
+
+    def _put_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
+        if not is_of_queue(properties):
+            return proceed(properties)
+        self._check(properties)
+        is_enabled = is_true(properties.get("Enabled", True))
+        created = proceed(DEFAULTS | properties | {"Enabled": is_enabled})
+        service("lambda_svc")._esms[created[0]]["State"] = "Enabled" if is_enabled else "Disabled"
+        asyncio.run(self.until_stopped())
+        return created
+
+    def _enabled(self) -> list[Json]:
+        lambda_svc = imported_service("lambda_svc")
+        mappings = {it["UUID"]: it for it in lambda_svc._esms.all_values()} if lambda_svc else {}
+        served = {it["id"] for it in self._served}
+        self._records = {key: it for key, it in self._records.items() if key in served} | mappings
+        return [it for key in sorted(mappings) if (it := settings_of_trigger(mappings[key]))]
+
+    async def _until(self, is_so: Callable[[list[Json]], bool], seconds: float) -> list[Json]:
+        deadline = time.monotonic() + seconds
+        while not is_so(enabled := self._enabled()) and time.monotonic() < deadline:
+            await asyncio.sleep(CHECK_SECONDS)
+        return enabled
+
+    async def until_stopped(self) -> None:
+        """Waits until no trigger receives for a mapping that has changed or is gone."""
+        await self._until(lambda now: all(it in now for it in self._served), STOP_TIMEOUT_SECONDS)
+
+    async def poll(self, _path: str, _headers: Json, body: bytes) -> Response:
+        """Responds when the enabled mappings differ from those in the request."""
+        self._served = served = json.loads(body)
+        enabled = await self._until(lambda now: now != served, LONG_POLL_SECONDS)
+        self._served = served + [it for it in enabled if it not in served]
+        return Response.of(200, enabled)
+
+    async def invoke(self, uuid: str, _headers: Json, body: bytes) -> Response:
+        mapping = self._records.get(uuid)
+        if not (mapping and (function := functions.find(mapping["FunctionArn"]))):
+            return Response.of(404, {"message": "the function or its mapping is gone"})
+        response: Response = await run_reentrant(self._run, mapping, function, json.loads(body))
+        return response
+
+    def _run(self, mapping: Json, function: Json, event: Json) -> Response:
+        lambda_svc, arn = service("lambda_svc"), mapping["EventSourceArn"]
+        records = lambda_svc._apply_filter_criteria(event["Records"], mapping)
+        # As on AWS, the others are deleted even if the function fails.
+        matching = {it["receiptHandle"] for it in records}
+        others = [it["receiptHandle"] for it in event["Records"]]
+        for handle in (it for it in others if it not in matching) if records else ():
+            with contextlib.suppress(RefusedError, UnavailableError):
+                message = {"QueueUrl": url_of_queue(arn), "ReceiptHandle": handle}
+                self._zonemq.call("sqs", "delete_message", Scope.of(arn), **message)
+        if not records:
+            return Response.of(200, None)
+        functions.IS_ERROR_REPORTED.set(True)
+        result = lambda_svc._execute_function(function, {"Records": records})
+        mapping["LastProcessingResult"] = (
+            "PROBLEM: Function call failed" if result.get("error") else "OK"
+        )
+        payload = result.get("body")
+        if isinstance(payload, str) and result.get("raw_payload"):
+            payload = payload.encode()
+        return Response(
+            429 if result.get("throttle") else 200,
+            payload if isinstance(payload, bytes) else json.dumps(payload).encode(),
+            {"x-amz-function-error": "Unhandled"} if result.get("error") else {},
+        )

@@ -1,0 +1,143 @@
+"""The outbox, in which events wait until zonemq has accepted or refused them.
+
+MiniStack emits many events in its event loop, which must not wait for zonemq. So each queue and
+topic has a list of waiting events, and a thread while that list is not empty. The events of one
+target keep their order, and arrive twice only if a response was lost.
+"""
+
+import collections
+import contextvars
+import threading
+import time
+from typing import NamedTuple
+
+from client import RETRY_SECONDS, Call, RefusedError, Scope, UnavailableError, Zonemq, url_of_queue
+from lines import Lines
+
+# For all targets together.
+MAX_WAITING_BYTES = 256 << 20
+STUCK_SECONDS = 30
+# A reset deletes the queues before it tells the bridge. An event that it drops is not lost.
+RESET_GRACE_SECONDS = 1
+
+# The ARN of the dead-letter queue of the rule's target that is being served.
+DEAD_LETTER_QUEUE = contextvars.ContextVar[str | None]("dead-letter queue", default=None)
+# The number of resets before the call that causes an event, if another thread emits it later.
+RESETS_AT_CAUSE = contextvars.ContextVar[int | None]("resets at the cause", default=None)
+
+
+class Event(NamedTuple):
+    call: Call
+    dead_letter_queue: str | None
+    resets: int
+    posted: float
+    size: int
+
+
+class Outbox:
+    def __init__(self, zonemq: Zonemq, lines: Lines) -> None:
+        self._zonemq, self._lines = zonemq, lines
+        self.resets = 0
+        self._waiting: dict[str, collections.deque[Event]] = {}
+        self._waiting_bytes = 0
+        self._open_sends = 0
+        self._changed = threading.Condition()
+
+    def send(self, queue_arn: str, body: str, **parameters: object) -> None:
+        message = {"QueueUrl": url_of_queue(queue_arn), "MessageBody": body, **parameters}
+        self.post(queue_arn, Call(Scope.of(queue_arn), "sqs", "send_message", message))
+
+    def publish(self, topic_arn: str, message: str, subject: str = "") -> None:
+        parameters = {"TopicArn": topic_arn, "Message": message}
+        parameters |= {"Subject": subject} if subject else {}
+        self.post(topic_arn, Call(Scope.of(topic_arn), "sns", "publish", parameters))
+
+    def post(self, target: str, call: Call) -> None:
+        """Returns at once."""
+        at_cause, size = RESETS_AT_CAUSE.get(), len(str(call))
+        with self._changed:
+            if at_cause not in (None, self.resets):
+                return
+            if self._waiting_bytes + size > MAX_WAITING_BYTES:
+                self._lines.warn(f"an event for {target} is lost: too many wait for zonemq")
+                return
+            self._waiting_bytes += size
+            if target not in self._waiting:
+                self._waiting[target] = collections.deque()
+                threading.Thread(target=self._drain, args=[target], daemon=True).start()
+            event = Event(call, DEAD_LETTER_QUEUE.get(), self.resets, time.monotonic(), size)
+            self._waiting[target].append(event)
+
+    def reset(self) -> None:
+        """No event that was posted before reaches zonemq after this has returned."""
+        with self._changed:
+            self.resets += 1
+            self._changed.notify_all()
+            self._changed.wait_for(lambda: self._open_sends == 0)
+
+    def flush(self, seconds: float) -> int:
+        """Waits until no event does. Returns how many still wait after this time."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._waiting, seconds)
+            return sum(map(len, self._waiting.values()))
+
+    def _drain(self, target: str) -> None:
+        with self._changed:
+            events = self._waiting[target]
+        while True:
+            self._deliver(target, events[0])
+            with self._changed:
+                self._waiting_bytes -= events.popleft().size
+                if not events:
+                    del self._waiting[target]
+                    self._changed.notify_all()
+                    return
+
+    def _deliver(self, target: str, event: Event) -> None:
+        stuck_at = time.monotonic() + STUCK_SECONDS
+        while True:
+            try:
+                self._send_unless_reset(event)
+                return
+            except UnavailableError as error:
+                if time.monotonic() > stuck_at:
+                    self._lines.warn(f"events for {target} wait, and are tried again: {error}")
+                    stuck_at = float("inf")
+                self._is_reset_within(event, RETRY_SECONDS)
+            except RefusedError as error:
+                grace = event.posted + RESET_GRACE_SECONDS - time.monotonic()
+                if not self._is_reset_within(event, grace if error.is_missing else 0):
+                    self._give_up(target, event, error)
+                return
+
+    def _send_unless_reset(self, event: Event) -> None:
+        with self._changed:
+            if event.resets != self.resets:
+                return
+            self._open_sends += 1
+        try:
+            self._zonemq.attempt(event.call)
+        finally:
+            with self._changed:
+                self._open_sends -= 1
+                self._changed.notify_all()
+
+    def _is_reset_within(self, event: Event, seconds: float) -> bool:
+        with self._changed:
+            return self._changed.wait_for(lambda: event.resets != self.resets, max(seconds, 0))
+
+    def _give_up(self, target: str, event: Event, error: RefusedError) -> None:
+        if not event.dead_letter_queue:
+            self._lines.warn(f"an event for {target} is lost: {error}")
+            return
+        self._lines.warn(f"an event for {target} goes to its dead-letter queue: {error}")
+        parameters = event.call.parameters
+        reasons = {"TARGET_ARN": target, "ERROR_CODE": error.code, "ERROR_MESSAGE": str(error)}
+        RESETS_AT_CAUSE.set(event.resets)
+        self.send(
+            event.dead_letter_queue,
+            parameters.get("MessageBody") or parameters.get("Message") or str(parameters),
+            MessageAttributes={
+                name: {"DataType": "String", "StringValue": it} for name, it in reasons.items()
+            },
+        )

@@ -1,0 +1,77 @@
+"""Puts the adapters into MiniStack, and serves it."""
+
+import asyncio
+import logging
+import signal
+
+from hypercorn.asyncio import serve
+from hypercorn.config import Config
+
+import events
+import pipe_targets
+import stack_queues
+import stack_topics
+import stacks
+import stand_ins
+import tasks
+import views
+from alarms import Alarms
+from client import Json, Zonemq
+from functions import Functions
+from gate import Gate, Response, Route
+from lines import Lines
+from mappings import Mappings
+from outbox import Outbox
+from patches import Patches
+
+FLUSH_SECONDS = 3
+
+
+async def run(settings: Json, listener: int, lines: Lines) -> None:
+    """Returns after SIGTERM."""
+    logging.basicConfig(level=logging.WARNING, handlers=[lines])
+    patches, zonemq = Patches(), Zonemq(settings)
+    outbox, types = Outbox(zonemq, lines), stacks.ResourceTypes(patches)
+    stand_ins.install(patches, zonemq, outbox, lines)
+    views.install(patches, zonemq)
+    events.install(patches, zonemq, outbox)
+    tasks.install(patches, zonemq)
+    pipe_targets.install(patches, types, outbox)
+    stacks.install(patches, types, zonemq)
+    stack_queues.install(types, zonemq)
+    stack_topics.install(types, zonemq, lines)
+    Alarms(patches, types, zonemq, lines)
+    functions, mappings = Functions(patches, zonemq, lines), Mappings(patches, types, zonemq)
+    # zonemq runs the init scripts, and MiniStack has no setting to leave them out.
+    patches.replace("app", "_collect_scripts")(lambda *_: [])
+    from ministack import app  # noqa: PLC0415
+
+    async def ready(*_request: object) -> Response:
+        return Response.of(200, {})
+
+    async def reset(*_request: object) -> Response:
+        await asyncio.to_thread(outbox.reset)
+        await mappings.until_stopped()
+        return Response.of(200, {})
+
+    routes: dict[str, Route] = {
+        "ready": ready,
+        "reset": reset,
+        "address": functions.use_address,
+        "function": functions.notify,
+        "mappings": mappings.poll,
+        "mapping": mappings.invoke,
+    }
+    config = Config()
+    config.bind, config.backlog = [f"fd://{listener}"], 1024
+    config.errorlog = logging.getLogger("hypercorn")
+    stop = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+    gate = Gate(settings["secret"], routes, app.app)
+    # The server runs on while events are flushed, and ends with the process.
+    serving = asyncio.create_task(serve(gate, config, shutdown_trigger=asyncio.Event().wait))
+    await asyncio.wait([serving, asyncio.create_task(stop.wait())], return_when="FIRST_COMPLETED")
+    if serving.done():
+        serving.result()
+    if lost := await asyncio.to_thread(outbox.flush, FLUSH_SECONDS):
+        lines.warn(f"{lost} events of other services are lost, because zonemq did not take them")

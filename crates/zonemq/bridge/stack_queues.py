@@ -1,0 +1,130 @@
+"""The queues of stacks, and the policies of queues and topics."""
+
+import threading
+from collections.abc import Callable
+
+from client import Json, Scope, Zonemq, name_in, unless_missing
+from stacks import (
+    Created,
+    ResourceTypes,
+    as_text,
+    changes,
+    generated_name,
+    is_true,
+    tags_in,
+    update_tags,
+)
+
+MAX_NAME_CHARACTERS = 80
+DEFAULTS = {
+    "ContentBasedDeduplication": "false",
+    "DeduplicationScope": "queue",
+    "DelaySeconds": "0",
+    "FifoThroughputLimit": "perQueue",
+    "KmsDataKeyReusePeriodSeconds": "300",
+    "MaximumMessageSize": "1048576",
+    "MessageRetentionPeriod": "345600",
+    "ReceiveMessageWaitTimeSeconds": "0",
+    "SqsManagedSseEnabled": "true",
+    "VisibilityTimeout": "30",
+}
+
+
+def attributes_in(properties: Json) -> Json:
+    """Those that can change. zonemq refuses the ones that SQS does not have."""
+    fixed = ("QueueName", "FifoQueue", "Tags")
+    return {name: as_text(it) for name, it in properties.items() if name not in fixed}
+
+
+class Queues:
+    def __init__(self, zonemq: Zonemq) -> None:
+        self._zonemq = zonemq
+        # Two stacks must not both find a name free.
+        self._creating = threading.Lock()
+
+    def create(self, logical_id: str, properties: Json, stack: str) -> Created:
+        is_fifo = is_true(properties.get("FifoQueue"))
+        name = properties.get("QueueName") or generated_name(
+            stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
+        )
+        attributes = attributes_in(properties) | ({"FifoQueue": "true"} if is_fifo else {})
+        with self._creating:
+            # CreateQueue succeeds for an existing queue with the same attributes.
+            with unless_missing():
+                self._zonemq.call("sqs", "get_queue_url", QueueName=name)
+                raise ValueError(f"A queue with the name {name} already exists")
+            created = self._zonemq.call(
+                "sqs",
+                "create_queue",
+                QueueName=name,
+                Attributes=attributes,
+                tags=tags_in(properties),
+            )
+        return self.adopt(created)
+
+    def adopt(self, identifier: Json) -> Created:
+        url = identifier["QueueUrl"]
+        found = self._zonemq.call(
+            "sqs", "get_queue_attributes", QueueUrl=url, AttributeNames=["QueueArn"]
+        )
+        arn = found["Attributes"]["QueueArn"]
+        return url, {"Arn": arn, "QueueName": name_in(url), "QueueUrl": url}
+
+    def update(self, url: str, old: Json, new: Json, _stack: str) -> Created:
+        attributes = changes(attributes_in(old), attributes_in(new), DEFAULTS)
+        if new.get("KmsMasterKeyId") and "SqsManagedSseEnabled" not in new:
+            # The default would ask for both kinds of encryption at once.
+            attributes.pop("SqsManagedSseEnabled", None)
+        if attributes:
+            self._zonemq.call("sqs", "set_queue_attributes", QueueUrl=url, Attributes=attributes)
+        updated = self.adopt({"QueueUrl": url})
+        update_tags(self._zonemq, updated[1]["Arn"], old, new)
+        return updated
+
+    def delete(self, url: str, _properties: Json) -> None:
+        with unless_missing():
+            self._zonemq.call("sqs", "delete_queue", QueueUrl=url)
+
+
+class Policies:
+    """A policy for the queues or topics that the property `member` names."""
+
+    def __init__(self, member: str, set_policy: Callable[[str, str], object]) -> None:
+        self._member, self._set_policy = member, set_policy
+
+    def _targets(self, properties: Json) -> list[str]:
+        named = properties[self._member]
+        return [named] if isinstance(named, str) else list(named)
+
+    def create(self, logical_id: str, properties: Json, stack: str) -> Created:
+        physical_id = generated_name(stack, logical_id, MAX_NAME_CHARACTERS)
+        return self.update(physical_id, {self._member: []}, properties, stack)
+
+    def update(self, physical_id: str, old: Json, new: Json, _stack: str) -> Created:
+        for target in self._targets(new):
+            self._set_policy(target, as_text(new["PolicyDocument"]))
+        # The URLs of one queue can differ in their hosts.
+        kept = {name_in(it) for it in self._targets(new)}
+        dropped = [it for it in self._targets(old) if name_in(it) not in kept]
+        self.delete(physical_id, {self._member: dropped})
+        return physical_id, {"Id": physical_id}
+
+    def delete(self, _physical_id: str, properties: Json) -> None:
+        for target in self._targets(properties):
+            with unless_missing():
+                self._set_policy(target, "")
+
+
+def install(types: ResourceTypes, zonemq: Zonemq) -> None:
+    def of_queue(url: str, policy: str) -> None:
+        zonemq.call("sqs", "set_queue_attributes", QueueUrl=url, Attributes={"Policy": policy})
+
+    def of_topic(arn: str, policy: str) -> None:
+        change = {"AttributeName": "Policy", "AttributeValue": policy}
+        zonemq.call("sns", "set_topic_attributes", Scope.of(arn), TopicArn=arn, **change)
+
+    types.replace("AWS::SQS::Queue", Queues(zonemq), ("QueueName", "FifoQueue"))
+    types.replace("AWS::SQS::QueuePolicy", Policies("Queues", of_queue))
+    types.replace("AWS::SQS::QueueInlinePolicy", Policies("Queue", of_queue))
+    types.replace("AWS::SNS::TopicPolicy", Policies("Topics", of_topic))
+    types.replace("AWS::SNS::TopicInlinePolicy", Policies("TopicArn", of_topic))

@@ -1,0 +1,173 @@
+"""The topics and subscriptions of stacks."""
+
+import threading
+import uuid
+
+from client import Json, RefusedError, Scope, Zonemq, name_in, unless_missing
+from lines import Lines
+from stacks import (
+    Created,
+    ResourceTypes,
+    as_text,
+    changes,
+    generated_name,
+    is_true,
+    tags_in,
+    update_tags,
+)
+
+MAX_NAME_CHARACTERS = 256
+TOPIC_DEFAULTS = {
+    "ContentBasedDeduplication": "false",
+    "FifoThroughputScope": "Topic",
+    "SignatureVersion": "1",
+    "TracingConfig": "PassThrough",
+}
+# The properties of a topic that are none of its attributes, or cannot change.
+NO_ATTRIBUTES = (
+    "DataProtectionPolicy",
+    "DeliveryStatusLogging",
+    "FifoTopic",
+    "Subscription",
+    "Tags",
+    "TopicName",
+)
+SUBSCRIPTION_DEFAULTS = {"FilterPolicyScope": "MessageAttributes", "RawMessageDelivery": "false"}
+IDENTITY = ("TopicArn", "Protocol", "Endpoint")
+# Nothing could be delivered by these on a laptop, so a stack is complete without them.
+UNDELIVERABLE = ("application", "email", "email-json", "firehose", "sms")
+
+
+class Subscriptions:
+    def __init__(self, zonemq: Zonemq, lines: Lines) -> None:
+        self._zonemq, self._lines = zonemq, lines
+
+    def find(self, properties: Json) -> str | None:
+        """The ARN of the subscription with this topic, protocol and endpoint."""
+        topic = properties["TopicArn"]
+        listed = self._zonemq.pages(
+            "sns",
+            "list_subscriptions_by_topic",
+            "Subscriptions",
+            at=Scope.of(topic),
+            TopicArn=topic,
+        )
+        same = (it for it in listed if all(it[name] == properties.get(name) for name in IDENTITY))
+        # A pending subscription has no ARN, and cannot be deleted.
+        return next((it["SubscriptionArn"] for it in same if ":" in it["SubscriptionArn"]), None)
+
+    def create(self, _logical_id: str, properties: Json, _stack: str) -> Created:
+        # Subscribe succeeds for an existing subscription, which this stack would later delete.
+        if self.find(properties):
+            raise ValueError(f"The subscription of {properties['Endpoint']} already exists")
+        arn = self.subscribe(properties)
+        return arn, {"Arn": arn}
+
+    def subscribe(self, properties: Json) -> str:
+        topic, protocol = properties["TopicArn"], properties.get("Protocol")
+        try:
+            subscribed = self._zonemq.call(
+                "sns",
+                "subscribe",
+                Scope.of(topic),
+                Attributes=attributes_in(properties, (*IDENTITY, "Region")),
+                ReturnSubscriptionArn=True,
+                **{name: properties.get(name, "") for name in IDENTITY},
+            )
+        except RefusedError as error:
+            if protocol not in UNDELIVERABLE or f"{protocol} is not supported" not in str(error):
+                raise
+            endpoint = properties.get("Endpoint")
+            self._lines.warn(f"a stack's subscription of {endpoint} is left out: {error}")
+            return f"{topic}:{uuid.uuid4()}"
+        return str(subscribed["SubscriptionArn"])
+
+    def update(self, arn: str, old: Json, new: Json, _stack: str) -> Created:
+        before, after = (attributes_in(it, (*IDENTITY, "Region")) for it in (old, new))
+        differing = changes(before, after, SUBSCRIPTION_DEFAULTS)
+        # A nested filter is valid only while the scope is the body.
+        is_widened = differing.get("FilterPolicyScope") == "MessageBody"
+        for name in sorted(differing, key=lambda it: (it == "FilterPolicyScope") != is_widened):
+            change = {"AttributeName": name, "AttributeValue": differing[name]}
+            try:
+                self._zonemq.call(
+                    "sns",
+                    "set_subscription_attributes",
+                    Scope.of(arn),
+                    SubscriptionArn=arn,
+                    **change,
+                )
+            except RefusedError as error:
+                if not (error.is_missing and new["Protocol"] in UNDELIVERABLE):
+                    raise
+        return arn, {"Arn": arn}
+
+    def delete(self, arn: str, _properties: Json) -> None:
+        with unless_missing():
+            self._zonemq.call("sns", "unsubscribe", Scope.of(arn), SubscriptionArn=arn)
+
+
+def attributes_in(properties: Json, others: tuple[str, ...]) -> Json:
+    return {name: as_text(it) for name, it in properties.items() if name not in others}
+
+
+class Topics:
+    def __init__(self, zonemq: Zonemq, subscriptions: Subscriptions) -> None:
+        self._zonemq, self._subscriptions = zonemq, subscriptions
+        # Two stacks must not both find a name free.
+        self._creating = threading.Lock()
+
+    def create(self, logical_id: str, properties: Json, stack: str) -> Created:
+        is_fifo = is_true(properties.get("FifoTopic"))
+        name = properties.get("TopicName") or generated_name(
+            stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
+        )
+        attributes = attributes_in(properties, NO_ATTRIBUTES)
+        attributes |= {"FifoTopic": "true"} if is_fifo else {}
+        tags = [{"Key": key, "Value": value} for key, value in tags_in(properties).items()]
+        with self._creating:
+            # CreateTopic succeeds for an existing topic with the same attributes.
+            existing = self._zonemq.pages("sns", "list_topics", "Topics")
+            if any(name_in(it["TopicArn"]) == name for it in existing):
+                raise ValueError(f"A topic with the name {name} already exists")
+            created = self._zonemq.call(
+                "sns", "create_topic", Name=name, Attributes=attributes, Tags=tags
+            )
+        try:
+            self._update_subscriptions(created["TopicArn"], {}, properties)
+        except Exception:
+            self.delete(created["TopicArn"], properties)
+            raise
+        return self.adopt(created)
+
+    def adopt(self, identifier: Json) -> Created:
+        arn = identifier["TopicArn"]
+        return arn, {"TopicArn": arn, "TopicName": name_in(arn)}
+
+    def update(self, arn: str, old: Json, new: Json, _stack: str) -> Created:
+        before, after = (attributes_in(it, NO_ATTRIBUTES) for it in (old, new))
+        for name, value in changes(before, after, TOPIC_DEFAULTS).items():
+            change = {"AttributeName": name, "AttributeValue": value}
+            self._zonemq.call("sns", "set_topic_attributes", TopicArn=arn, **change)
+        update_tags(self._zonemq, arn, old, new)
+        self._update_subscriptions(arn, old, new)
+        return self.adopt({"TopicArn": arn})
+
+    def _update_subscriptions(self, arn: str, old: Json, new: Json) -> None:
+        """Those of the topic's own property `Subscription`."""
+        before, after = (it.get("Subscription") or [] for it in (old, new))
+        for added in (it for it in after if it not in before):
+            self._subscriptions.subscribe(added | {"TopicArn": arn})
+        for dropped in (it for it in before if it not in after):
+            if found := self._subscriptions.find(dropped | {"TopicArn": arn}):
+                self._subscriptions.delete(found, dropped)
+
+    def delete(self, arn: str, _properties: Json) -> None:
+        with unless_missing():
+            self._zonemq.call("sns", "delete_topic", TopicArn=arn)
+
+
+def install(types: ResourceTypes, zonemq: Zonemq, lines: Lines) -> None:
+    subscriptions = Subscriptions(zonemq, lines)
+    types.replace("AWS::SNS::Topic", Topics(zonemq, subscriptions), ("TopicName", "FifoTopic"))
+    types.replace("AWS::SNS::Subscription", subscriptions, IDENTITY)

@@ -1,0 +1,69 @@
+"""The tasks of Step Functions that call SQS and SNS. They wait for zonemq's response."""
+
+import base64
+import functools
+import json
+import re
+from typing import Any
+
+from client import Json, RefusedError, UnavailableError, Zonemq
+from patches import Patches
+
+# The beginning of each kind of resource, with its service and the prefix of its errors.
+TASKS = {
+    "arn:aws:states:::sqs:sendMessage": ("sqs", "SQS"),
+    "arn:aws:states:::sns:publish": ("sns", "SNS"),
+    "arn:aws:states:::aws-sdk:sqs:": ("sqs", "Sqs"),
+    "arn:aws:states:::aws-sdk:sns:": ("sns", "Sns"),
+}
+
+
+def method_of(action: str) -> str:
+    """`send_message` for `sendMessage` and for `SendMessage`."""
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", "_", action).lower()
+
+
+def with_texts(parameters: Json) -> Json:
+    """A message can be given as JSON in place of a text."""
+    given = dict(parameters)
+    for name in given.keys() & {"MessageBody", "Message"}:
+        if not isinstance(given[name], str):
+            given[name] = json.dumps(given[name], separators=(",", ":"), ensure_ascii=False)
+    for name in given.keys() & {"Entries", "PublishBatchRequestEntries"}:
+        given[name] = [with_texts(it) for it in given[name]]
+    return given
+
+
+def call_by_name(zonemq: Zonemq, service: str, action: str, parameters: Json) -> Json:
+    """The result is JSON, with binary values in Base64."""
+    response = zonemq.call(service, method_of(action), **with_texts(parameters))
+    result: Json = json.loads(
+        json.dumps(response, default=lambda it: base64.b64encode(it).decode())
+    )
+    return result
+
+
+def with_java_names(value: Any) -> Any:
+    """The results of the tasks `aws-sdk` have the names of the SDK for Java."""
+    if isinstance(value, dict):
+        return {key.replace("MD5Of", "Md5Of"): with_java_names(it) for key, it in value.items()}
+    return [with_java_names(it) for it in value] if isinstance(value, list) else value
+
+
+def install(patches: Patches, zonemq: Zonemq) -> None:
+    @patches.after_import("services.stepfunctions")
+    def run_in_zonemq(stepfunctions: Any) -> None:
+        def run(service: str, prefix: str, resource: str, parameters: Json) -> Any:
+            action = resource.rpartition(":")[2].partition(".")[0]
+            try:
+                result = call_by_name(zonemq, service, action, parameters)
+            except RefusedError as error:
+                name = f"{prefix}.{error.kind.removesuffix('Exception')}Exception"
+                raise stepfunctions._ExecutionError(name, str(error)) from error
+            except UnavailableError as error:
+                name = f"{prefix}.SdkClientException"
+                raise stepfunctions._ExecutionError(name, str(error)) from error
+            return with_java_names(result) if "aws-sdk" in resource else result
+
+        for beginning, (service, prefix) in TASKS.items():
+            stepfunctions._SERVICE_DISPATCH[beginning] = functools.partial(run, service, prefix)

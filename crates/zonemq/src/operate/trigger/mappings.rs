@@ -1,0 +1,208 @@
+//! Runs a trigger for each event source mapping that `MiniStack` has for a queue.
+//!
+//! A long poll names the mappings that are served, and returns when others are enabled. The bridge holds back its response
+//! to a client that disables a mapping until a poll no longer names it. So a mapping must be named for as long as its
+//! trigger can still receive.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout_at};
+use zonemq_trigger::{Batching, Mapping, Source};
+
+use super::running::{Connection, GRACE, Outcome, Triggers};
+use crate::failure::Failure;
+use crate::local::bridge::{self, Bridge};
+use crate::terminal::output::print_error;
+
+/// A trigger that stops waits a second for its open receive. Its calls can take longer.
+const RECEIVE_ENDS_IN: Duration = Duration::from_millis(1500);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// A reset deletes queues before their mappings, so a short absence of a queue gets no line.
+const REPORT_AFTER: Duration = Duration::from_secs(3);
+
+/// An enabled mapping, as the bridge describes it. Times are in seconds.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Enabled {
+    /// First, because the bridge sorts by it too.
+    id: String,
+    function: String,
+    account: String,
+    region: String,
+    queue: String,
+    batch_size: usize,
+    window: u64,
+    partial_failures: bool,
+    concurrency: usize,
+    /// `MiniStack` enforces it. A change starts a new trigger, which reads the queue's visibility timeout again.
+    timeout: u64,
+}
+
+/// The triggers of `MiniStack`. They stop if this is dropped.
+pub(crate) struct Mappings {
+    stop: watch::Sender<bool>,
+    has_ended: watch::Receiver<bool>,
+    task: Option<JoinHandle<Outcome>>,
+}
+
+/// What the triggers of all mappings share.
+#[derive(Clone)]
+struct Follower {
+    bridge: Bridge,
+    connection: Connection,
+    is_quiet: bool,
+    stop: watch::Receiver<bool>,
+}
+
+impl Mappings {
+    /// Prints nothing if `is_quiet`. Without a bridge, there are no mappings.
+    pub(crate) fn follow(
+        bridge: Option<Bridge>,
+        connection: &Connection,
+        is_quiet: bool,
+    ) -> Mappings {
+        let (stop, (ended, has_ended)) = (watch::Sender::new(false), watch::channel(false));
+        let task = bridge.map(|bridge| {
+            let mut connection = connection.clone();
+            connection.caller = Some(bridge.http.clone());
+            let follower = Follower {
+                bridge,
+                connection,
+                is_quiet,
+                stop: stop.subscribe(),
+            };
+            tokio::spawn(follower.run(ended))
+        });
+        Mappings {
+            stop,
+            has_ended,
+            task,
+        }
+    }
+
+    /// Returns when `MiniStack` has ended, and never if there is none.
+    pub(crate) async fn ministack_ended(&self) {
+        if self.has_ended.clone().wait_for(|it| *it).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Receives no more, and waits a few seconds for the open calls.
+    pub(crate) async fn stop_soon(self) -> Outcome {
+        self.stop.send_replace(true);
+        match self.task {
+            Some(task) => task.await.unwrap_or_default(),
+            None => Outcome::default(),
+        }
+    }
+}
+
+impl Follower {
+    async fn run(self, ended: watch::Sender<bool>) -> Outcome {
+        // A trigger stops when the sender of its mapping is dropped.
+        let mut served: BTreeMap<Enabled, (oneshot::Sender<()>, JoinHandle<Outcome>)> =
+            BTreeMap::new();
+        let (mut outcome, mut stopping) = (Outcome::default(), Vec::new());
+        loop {
+            let named: Vec<&Enabled> = served.keys().collect();
+            let enabled: Vec<Enabled> = tokio::select! {
+                () = self.stopped() => break,
+                enabled = self.bridge.call("mappings", &named) => match enabled {
+                    Ok(enabled) => enabled,
+                    Err(error) if bridge::has_ended(&error) => {
+                        ended.send_replace(true);
+                        break;
+                    }
+                    Err(_) => {
+                        sleep(RETRY_PAUSE).await;
+                        continue;
+                    }
+                },
+            };
+            let gone = served.extract_if(.., |it, _| !enabled.contains(it));
+            let (gone, deadline): (Vec<_>, _) = (
+                gone.map(|(_, (_, task))| task).collect(),
+                Instant::now() + RECEIVE_ENDS_IN,
+            );
+            for mut task in gone {
+                match timeout_at(deadline, &mut task).await {
+                    Ok(its) => outcome = outcome.and(its.unwrap_or_default()),
+                    Err(_) => stopping.push(task),
+                }
+            }
+            for mapping in enabled {
+                served.entry(mapping).or_insert_with_key(|mapping| {
+                    let (keep, removed) = oneshot::channel();
+                    (
+                        keep,
+                        tokio::spawn(self.clone().serve(mapping.clone(), removed)),
+                    )
+                });
+            }
+        }
+        stopping.extend(served.into_values().map(|(_, task)| task));
+        for task in stopping {
+            outcome = outcome.and(task.await.unwrap_or_default());
+        }
+        outcome
+    }
+
+    async fn stopped(&self) {
+        // An error means that the sender is gone, which stops the triggers too.
+        let _ = self.stop.clone().wait_for(|it| *it).await;
+    }
+
+    /// Runs the trigger of one mapping, as soon as its queue exists.
+    async fn serve(self, mapping: Enabled, mut removed: oneshot::Receiver<()>) -> Outcome {
+        let triggers = tokio::select! {
+            triggers = self.until_possible(&mapping) => triggers,
+            _ = &mut removed => return Outcome::default(),
+        };
+        let running = triggers.quiet_if(self.is_quiet).start();
+        let _ = removed.await;
+        // The calls of a mapping that is removed may take their time, unless the cluster stops.
+        running
+            .stop(async {
+                self.stopped().await;
+                sleep(GRACE).await;
+            })
+            .await
+    }
+
+    async fn until_possible(&self, mapping: &Enabled) -> Triggers {
+        let mut report_at = Some(Instant::now() + REPORT_AFTER).filter(|_| !self.is_quiet);
+        loop {
+            match self.check(mapping).await {
+                Ok(triggers) => return triggers,
+                Err(why) if report_at.take_if(|at| *at <= Instant::now()).is_some() => {
+                    print_error!("function {}: paused, because {why}", mapping.function);
+                }
+                Err(_) => {}
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn check(&self, enabled: &Enabled) -> Result<Triggers, Failure> {
+        let url = self.bridge.url(&format!("mapping/{}", enabled.id));
+        let mapping = Mapping {
+            queue: enabled.queue.clone(),
+            owner: Some(enabled.account.clone()),
+            url: url.parse().map_err(Failure::usage)?,
+            source: Source::Queue(Batching {
+                size: enabled.batch_size,
+                window: Duration::from_secs(enabled.window),
+                partial_failures: enabled.partial_failures,
+            }),
+            concurrency: enabled.concurrency,
+            timeout: None,
+            returns_nothing: false,
+        };
+        let mut connection = self.connection.clone();
+        connection.sqs.region.clone_from(&enabled.region);
+        Triggers::check([(Some(enabled.function.clone()), mapping)], &connection).await
+    }
+}

@@ -1,0 +1,92 @@
+"""Lists where the bridge and MiniStack touch. It runs with MiniStack's Python.
+
+First come the uses of the modules `sqs` and `sns` in all of MiniStack's syntax trees. Each must be
+a name of a stand-in, or be in a function that never runs. Then come the private names of MiniStack
+that the bridge has, with their signatures.
+"""
+
+import ast
+import pathlib
+import re
+import sys
+
+import ministack
+
+BRIDGE = pathlib.Path(__file__).resolve().parents[2] / "crates/zonemq/bridge"
+PACKAGE = pathlib.Path(ministack.__file__).parent
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(BRIDGE))
+
+import stand_ins  # noqa: E402
+from client import Zonemq  # noqa: E402
+from outbox import Outbox  # noqa: E402
+
+# The functions of each file that the bridge replaces, with those that only they call.
+NEVER_RUN = {
+    "app.py": "_handle_sqs_messages_request",
+    "services/cloudformation/provisioners.py": r"_sqs_\w+|_sns_\w+",
+    "services/lambda_svc.py": "_poll_sqs|_run_sqs_batch",
+    "services/sns.py": "_deliver_to_sqs",
+    "services/stepfunctions.py": "_invoke_sqs_send_message|_invoke_sns_publish",
+    "services/tagging.py": "_(write|remove)_(sqs|sns)",
+}
+
+
+def aliases_in(nodes):
+    """The names that these nodes bind to one of the two modules."""
+    for node in nodes:
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            package = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+            for it in node.names:
+                path = package + it.name
+                if found := re.fullmatch(r"(?:ministack\.services\.|None\.)(sqs|sns)(\..+)?", path):
+                    assert not found[2], f"{path} is imported by itself"
+                    yield it.asname or it.name, found[1]
+        elif isinstance(node, ast.Assign) and (
+            found := re.fullmatch(r"_get_module\('(sqs|sns)'\)", ast.unparse(node.value))
+        ):
+            yield ast.unparse(node.targets[0]), found[1]
+
+
+def uses_in(tree):
+    """Each with its top-level function. A module that is passed on whole has the name `*`."""
+    of_file = dict(aliases_in(tree.body))
+    for top in tree.body:
+        nodes = list(ast.walk(top))
+        aliases = of_file | dict(aliases_in(nodes))
+        names = {id(it.value): it.attr for it in nodes if isinstance(it, ast.Attribute)}
+        checks = (
+            it for it in nodes if isinstance(it, ast.Call) and ast.unparse(it.func) == "hasattr"
+        )
+        names |= {id(it.args[0]): ast.unparse(it.args[1]).strip("'") for it in checks}
+        for it in nodes:
+            if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Load) and it.id in aliases:
+                yield getattr(top, "name", "-"), aliases[it.id], names.get(id(it), "*")
+
+
+def main():
+    zonemq = Zonemq({"regional": None, "nodes": [], "key": None})
+    outbox = Outbox(zonemq, None)
+    offered = {"sqs": stand_ins.of_sqs(zonemq, outbox), "sns": stand_ins.of_sns(zonemq, outbox)}
+    sources = "".join(it.read_text() for it in BRIDGE.glob("*.py"))
+    private = set(re.findall(r'(?:(?<!self)\.|")(_[A-Za-z]\w+)', sources))
+    uses, names = set(), []
+    for path in sorted(PACKAGE.rglob("*.py")):
+        file, tree = str(path.relative_to(PACKAGE)), ast.parse(path.read_text())
+        for function, module, name in uses_in(tree):
+            if re.fullmatch(NEVER_RUN.get(file, ""), function):
+                verdict = "never runs"
+            elif name in offered[module] or name in stand_ins.KEPT[module]:
+                verdict = "served"
+            else:
+                verdict = "MISSED"
+            uses.add(f"{file} {function}: {module}.{name}, {verdict}")
+        module = file.removesuffix(".py").replace("/", ".")
+        if re.search(rf'[."]{re.escape(module.rpartition(".")[2])}"', sources):
+            for it in tree.body:
+                if getattr(it, "name", "") in private and not isinstance(it, ast.ClassDef):
+                    names.append(f"{file}: {it.name}({ast.unparse(it.args)})")
+    print(*sorted(uses), "", *names, sep="\n")
+
+
+main()

@@ -1,0 +1,166 @@
+"""MiniStack's functions are called behind zonemq's queues and topics."""
+
+import json
+import subprocess
+
+import pytest
+from application import FORWARD, PROGRAM, arn_of, eventually, resource
+
+RAISES = "def handler(event, context): raise ValueError('no card')"
+
+
+def map_queue(app, function, name="work", attributes=None, **settings):
+    """Creates the queue and its mapping, and returns the id of that."""
+    return app.functions.create_event_source_mapping(
+        EventSourceArn=app.queue(name, **attributes or {}), FunctionName=function, **settings
+    )["UUID"]
+
+
+def send(app, *bodies, queue="work"):
+    """Returns the ids."""
+    url = app.url(queue)
+    return [app.sqs.send_message(QueueUrl=url, MessageBody=it)["MessageId"] for it in bodies]
+
+
+def stack(app, **mapping):
+    settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+    inline = [{"Protocol": "lambda", "Endpoint": arn_of("Reader")}]
+    return {
+        "Seen": resource("SQS::Queue", QueueName="seen"),
+        "Work": resource("SQS::Queue", QueueName="work"),
+        "News": resource("SNS::Topic", Subscription=inline),
+        "Reader": resource("Lambda::Function", Code={"ZipFile": FORWARD}, Timeout=30, **settings),
+        "Mapping": resource(
+            "Lambda::EventSourceMapping",
+            FunctionName={"Ref": "Reader"},
+            EventSourceArn=arn_of("Work"),
+            **mapping,
+        ),
+    }
+
+
+def test_the_functions_of_a_stack_are_called_behind_its_queue_and_its_topic(anywhere):
+    app = anywhere
+    app.deploy(stack(app))
+    send(app, "17")
+    (record,) = app.events_in("seen")
+    assert (record["body"], record["awsRegion"]) == ("17", app.region)
+    eventually(lambda: app.is_empty("work"))
+    app.sns.publish(**app.sns.list_topics()["Topics"][0], Message="18")
+    assert [it["Sns"]["Message"] for it in app.events_in("seen")] == ["18"]
+    app.destroy()
+    assert app.names() == []
+
+
+def test_an_update_of_a_stack_drops_the_filter_of_a_mapping_and_disables_it(app):
+    only_paid = {"Filters": [{"Pattern": '{"body": {"kind": ["paid"]}}'}]}
+    app.deploy(stack(app, FilterCriteria=only_paid, MaximumBatchingWindowInSeconds=1))
+    send(app, '{"kind": "new"}', '{"kind": "paid"}')
+    assert [it["body"] for it in app.events_in("seen")] == ['{"kind": "paid"}']
+    eventually(lambda: app.is_empty("work"))
+    app.deploy(stack(app), "update")
+    send(app, "17")
+    assert [it["body"] for it in app.events_in("seen")] == ["17"]
+    app.deploy(stack(app, Enabled="false"), "update")
+    send(app, "18")
+    assert app.take("seen") == [] and app.events_in("work") == [18]
+
+
+def test_a_mapping_takes_no_message_once_it_is_reported_as_disabled(app):
+    app.queue("seen")
+    mapping = map_queue(app, app.function("reader"))
+    send(app, "17")
+    app.events_in("seen")
+    app.functions.update_event_source_mapping(UUID=mapping, Enabled=False)
+    send(app, "18")
+    assert app.take("seen") == [] and app.attributes("work")["ApproximateNumberOfMessages"] == "1"
+    app.functions.update_event_source_mapping(UUID=mapping, Enabled=True)
+    assert [it["body"] for it in app.events_in("seen")] == ["18"]
+
+
+@pytest.mark.parametrize(
+    ("queue", "settings", "reason"),
+    [
+        ("nowhere", {}, "does not exist"),
+        ("work", {"BatchSize": 11}, "above 10"),
+        ("work", {"BatchSize": 10_001, "MaximumBatchingWindowInSeconds": 1}, "from 1 to 10000"),
+        ("work", {"FilterCriteria": {"Filters": [{"Pattern": "{"}]}}, "filter pattern"),
+        ("work.fifo", {"MaximumBatchingWindowInSeconds": 1}, "FIFO"),
+        ("short", {}, "less than Function timeout"),
+    ],
+)
+def test_a_mapping_that_lambda_refuses_is_refused(app, queue, settings, reason):
+    arn = app.queue("work").replace("work", queue)
+    app.queue("short", VisibilityTimeout="29")
+    with pytest.raises(app.functions.exceptions.InvalidParameterValueException, match=reason):
+        app.functions.create_event_source_mapping(
+            EventSourceArn=arn, FunctionName=app.function("reader"), **settings
+        )
+
+
+def test_a_mapping_that_lambda_refuses_fails_its_stack(server, app):
+    assert "above 10" in app.fails_to_deploy(stack(app, BatchSize=11))
+    assert server.new_warnings()
+
+
+@pytest.mark.parametrize(
+    ("settings", "error"),
+    [
+        ({"code": RAISES}, "ValueError: no card"),
+        ({"code": "import missing_module"}, "missing_module"),
+        ({"Runtime": "java21"}, "java21 not supported"),
+    ],
+)
+def test_the_error_of_a_function_keeps_its_message_and_is_in_its_story(
+    server, app, settings, error
+):
+    map_queue(app, app.function("reader", **settings))
+    (message,) = send(app, "17")
+    trace = [PROGRAM, "trace", message, "--endpoint", server.endpoint]
+    eventually(
+        lambda: error in subprocess.run(trace, check=False, capture_output=True).stdout.decode()
+    )
+    (line,) = (it for it in server.printed().splitlines() if message in it)
+    assert error in line and not app.is_empty("work")
+    server.new_warnings()
+
+
+def test_a_function_that_an_sdk_subscribes_gets_the_very_next_publish_with_its_own_text(app):
+    app.queue("seen")
+    function, topic = app.function("reader"), app.topic_for("work")
+    subscription = app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+    app.sns.publish(
+        TopicArn=topic,
+        MessageStructure="json",
+        Message=json.dumps({"default": "1", "lambda": "2", "http": "3"}),
+        MessageAttributes={"size": {"DataType": "Number", "StringValue": "42"}},
+    )
+    (record,) = app.events_in("seen")
+    assert record["EventSubscriptionArn"] == subscription["SubscriptionArn"]
+    assert record["Sns"]["Message"] == "2" and app.events_in("work") == [1]
+    assert record["Sns"]["MessageAttributes"] == {"size": {"Type": "String", "Value": "42"}}
+    listed = app.sns.list_subscriptions()["Subscriptions"]
+    assert ("lambda", function) in [(it["Protocol"], it["Endpoint"]) for it in listed]
+
+
+def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_destination(server, app):
+    function, topic = app.function("reader", RAISES), app.sns.create_topic(Name="news")["TopicArn"]
+    app.functions.put_function_event_invoke_config(
+        FunctionName=function,
+        MaximumRetryAttempts=0,
+        DestinationConfig={"OnFailure": {"Destination": app.queue("failed")}},
+    )
+    app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+    app.sns.publish(TopicArn=topic, Message="17")
+    (failure,) = app.events_in("failed")
+    assert failure["requestPayload"]["Records"][0]["Sns"]["Message"] == "17"
+    assert "the function reader has failed: ValueError: no card" in server.new_warnings()[-1]
+
+
+def test_each_message_of_a_burst_reaches_the_function_behind_its_topic(app):
+    app.queue("seen")
+    topic = app.sns.create_topic(Name="news")["TopicArn"]
+    app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=app.function("reader"))
+    for number in range(100):
+        app.sns.publish(TopicArn=topic, Message=str(number))
+    assert {int(it["Sns"]["Message"]) for it in app.events_in("seen", 100)} == set(range(100))

@@ -1,0 +1,148 @@
+"""How the process of MiniStack starts and ends, and who reaches its port."""
+
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+import pytest
+from application import (
+    PROGRAM,
+    WITH_MINISTACK,
+    Application,
+    Server,
+    eventually,
+    processes_in,
+    under_with,
+)
+
+HERE = pathlib.Path(__file__).resolve().parent
+PYTHON_OF_MINISTACK = pathlib.Path(shutil.which("ministack")).with_name("python")
+INSTALL = "pipx install --force 'ministack[full]=="
+
+
+def ministack_in(folder):
+    (process,) = (it for it, line in processes_in(folder).items() if "main.py" in line)
+    return process
+
+
+def status_of(url, **headers):
+    try:
+        return urllib.request.urlopen(urllib.request.Request(url, b"{}", headers)).status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+def test_no_use_of_the_replaced_modules_is_missed():
+    """After an upgrade of MiniStack, review the difference, and write the new list."""
+    found = subprocess.run(
+        [PYTHON_OF_MINISTACK, HERE / "seams.py"], check=True, capture_output=True, text=True
+    ).stdout
+    assert "MISSED" not in found
+    assert found == (HERE / "seams.txt").read_text()
+
+
+def test_only_zonemq_reaches_the_port_of_ministack(server):
+    cluster = json.loads((pathlib.Path(server.data) / "cluster.json").read_text())
+    direct = f"http://{cluster['other_services']}"
+    for path in ("/2015-03-31/functions", "/_ministack/reset", "/_zonemq/reset"):
+        assert status_of(direct + path) == 403
+    # This signature makes zonemq pass a call on.
+    signed = {"Authorization": "AWS4-HMAC-SHA256 Credential=a/20270101/us-east-1/s3/aws4_request"}
+    for path in ("/_zonemq/reset", "/%5Fzonemq/reset"):
+        assert status_of(server.endpoint + path, **signed) == 403
+
+
+def test_a_function_does_not_see_the_secret(app):
+    echo = "import os\ndef handler(event, context): return str([event, os.environ])"
+    app.function("echo", echo)
+    url = app.functions.create_function_url_config(FunctionName="echo", AuthType="NONE")
+    host = url["FunctionUrl"].split("/")[2].replace(".on.aws", ".localhost")
+    request = urllib.request.Request(f"{app.endpoint}/echo", headers={"Host": host})
+    seen = urllib.request.urlopen(request).read().decode()
+    assert "user-agent" in seen and "x-zonemq" not in seen
+
+
+def test_an_upload_of_200_mb_is_passed_on(app):
+    app.bucket("photos", app.queue("work"))
+    app.s3.put_object(Bucket="photos", Key="film", Body=bytes(200_000_000))
+    assert len(app.s3.get_object(Bucket="photos", Key="film")["Body"].read()) == 200_000_000
+    assert app.keys_in("work") == ["film"]
+
+
+@pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGTERM])
+def test_no_process_is_left_however_zonemq_ends(tmp_path, stop):
+    with Server(tmp_path) as server:
+        app = Application(server.endpoint)
+        app.function("idle", "def handler(event, context): pass")
+        app.functions.invoke(FunctionName="idle")
+        assert ministack_in(tmp_path)
+        server.process.send_signal(stop)
+        eventually(lambda: not processes_in(tmp_path))
+
+
+def test_a_server_for_tests_stops_when_ministack_ends(tmp_path):
+    with Server(tmp_path) as server:
+        os.kill(ministack_in(tmp_path), signal.SIGKILL)
+        assert server.process.wait() == 1 and "MiniStack has ended" in server.printed()
+        assert not processes_in(tmp_path)
+
+
+def test_with_stops_its_command_when_ministack_ends():
+    script = """
+import os, signal
+from application import processes_in
+(ministack,) = processes_in(os.environ["ZONEMQ_DATA"] + "/ministack")
+os.kill(ministack, signal.SIGKILL)
+signal.pause()
+"""
+    code, printed = under_with([], sys.executable, "-c", script)
+    assert code == 1 and "the command was stopped, because MiniStack has ended" in printed, printed
+
+
+def test_without_ministack_the_start_says_how_to_install_it():
+    code, printed = under_with([], "true", PATH="/nowhere")
+    assert code == 2 and INSTALL in printed
+
+
+def test_another_version_of_ministack_is_refused(tmp_path):
+    (tmp_path / "ministack-1.5.1.dist-info").mkdir()
+    (tmp_path / "ministack-1.5.1.dist-info/METADATA").write_text("Name: ministack\nVersion: 1.5.1")
+    code, printed = under_with(
+        [], "echo", "has run", PYTHONPATH=str(tmp_path), TMPDIR=str(tmp_path)
+    )
+    assert code != 0 and "has run" not in printed
+    assert "has the version 1.5.1" in printed and INSTALL in printed
+
+
+def test_the_printed_exports_lead_all_services_to_the_server():
+    words = [PROGRAM, "test", "--port=0", "--stop-with-input", *WITH_MINISTACK]
+    with subprocess.Popen(
+        words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    ) as server:
+        printed = "".join(iter(server.stdout.readline, "Ready.\n"))
+    assert "export AWS_ENDPOINT_URL=http://127.0.0.1:" in printed
+
+
+def test_functions_sign_with_the_key_of_a_cluster_that_requires_it():
+    script = """
+import boto3, os
+from application import Application
+class Signing(Application):
+    def __getattr__(self, service):
+        return boto3.client(service)
+app = Signing(os.environ["AWS_ENDPOINT_URL"])
+app.queue("seen")
+source = {"EventSourceArn": app.queue("work"), "FunctionName": app.function("reader")}
+app.functions.create_event_source_mapping(**source)
+app.bucket("photos", source["EventSourceArn"])
+app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
+assert "shoes.jpg" in app.events_in("seen")[0]["body"]
+"""
+    code, printed = under_with([], sys.executable, "-c", script, ZONEMQ_AUTH="on")
+    assert code == 0, printed
