@@ -33,7 +33,7 @@ jobs:
           - { name: browser, suites: browser engines }
           - { name: sandbox, suites: sandbox, needs_micromamba: true }
           - { name: upgrades, suites: upgrade }
-          - { name: terraform, suites: terraform services, needs_micromamba: true }
+          - { name: terraform, suites: terraform services templates, needs_micromamba: true }
           - { name: deployment, suites: alerts kubernetes, needs_micromamba: true }
           - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
     runs-on: ubuntu-24.04

@@ -15,7 +15,7 @@ prerequisites_of() {
     instructions) echo python valgrind ;;
     boto3 | clients) echo python openssl ;;
     node) echo node ;;
-    functions) echo python node ;;
+    functions | templates) echo python node ;;
     console | pages) echo node chromium ;;
     sandbox) echo python node chromium micromamba ;;
     chaos) echo python node curl ;;

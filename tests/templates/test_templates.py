@@ -1,0 +1,64 @@
+"""The real CDK and SAM deploy an application unchanged, and it works."""
+
+import pathlib
+import re
+import sys
+
+import pytest
+from application import Server, under_with
+
+from shop import Shop
+
+SHOP = pathlib.Path(__file__).resolve().with_name("shop.py")
+
+
+@pytest.mark.parametrize("tool", ["cdk", "sam"])
+def test_the_application_is_deployed_works_and_is_updated_and_destroyed(tool, tmp_path):
+    with Server(tmp_path) as server:
+        shop = Shop(tool, server.endpoint, tmp_path)
+        shop.deploy()
+        app, outputs = shop.app, shop.outputs
+        shop.upload("shoes.jpg")
+        assert shop.seen("uploads", 1) == ["1:shoes.jpg"]
+        app.sns.publish(TopicArn=outputs["News"], Message="sale")
+        assert shop.seen("news", 1) == ["1:sale"]
+
+        orders = enumerate(["first", "second", "broken"])
+        entries = [{"Id": str(at), "MessageBody": it, "MessageGroupId": "g"} for at, it in orders]
+        app.sqs.send_message_batch(QueueUrl=outputs["Orders"], Entries=entries)
+        assert shop.seen("news", 2) == ["1:sale", "1:ALARM"]
+        assert shop.seen("orders") == ["1:first", "1:second"]
+        (failed,) = (it for it in app.names() if "Failed" in it)
+        assert app.attributes(failed)["ApproximateNumberOfMessages"] == "1"
+
+        shop.deploy(release=2)
+        assert shop.outputs == outputs
+        assert app.attributes(outputs["Uploads"].rpartition("/")[2])["VisibilityTimeout"] == "11"
+        shop.upload("hat.jpg")
+        assert shop.seen("uploads", 2) == ["1:shoes.jpg", "2:hat.jpg"]
+
+        shop.destroy()
+        assert app.names() == [] and "shop" not in shop.stacks()
+        assert server.new_warnings() == []
+
+
+def test_chaos_finds_that_the_handler_is_not_idempotent():
+    code, printed = under_with(
+        ["--chaos=redelivery,server-error"], sys.executable, SHOP, "sam", "3"
+    )
+    assert code == 1 and re.search(r"(?m)^redelivery +FAILED", printed), printed
+    assert re.search(r"(?m)^server-error +passed", printed), printed
+
+
+@pytest.mark.parametrize(("zone", "tool"), [("a", "cdk"), ("b", "sam"), ("c", "sam")])
+def test_no_upload_is_lost_with_a_zone_and_the_account_counts_each(zone, tool, tmp_path):
+    scenario = tmp_path / "zone.toml"
+    scenario.write_text(f"fault = [{{ kind = 'kill', target = 'zone:{zone}', at = 2, lasts = 8 }}]")
+    command = [sys.executable, SHOP, tool, "120", "--twice"]
+    code, printed = under_with(["--scenario", scenario], *command)
+    assert code == 0 and "Left behind: no message" in printed and "Nothing was" not in printed, (
+        printed
+    )
+    counts = re.search(r"Messages delivered: (\d+)\..* repeated send: (\d+)\.", printed)
+    # The bucket has sent a test event too.
+    assert int(counts[1]) - int(counts[2]) == 121, printed
