@@ -67,7 +67,7 @@ app.bucket("photos", app.queue("work"))
 def fault(*words):
     subprocess.run([os.environ["ZONEMQ_BIN"], "fault", *words], check=True)
 fault("kill", "n1")
-fault("kill", "n2", "--force")
+fault("kill", "n2")
 stack = concurrent.futures.ThreadPoolExecutor().submit(app.deploy, {"Q": resource("SQS::Queue")})
 for number in range(200):
     app.s3.put_object(Bucket="photos", Key=str(number), Body=b"")

@@ -143,6 +143,16 @@ def test_a_function_that_an_sdk_subscribes_gets_the_very_next_publish_with_its_o
     assert ("lambda", function) in [(it["Protocol"], it["Endpoint"]) for it in listed]
 
 
+def test_the_process_of_a_function_outlasts_an_exception(server, app):
+    code = "import os\ndef handler(event, context): raise KeyError(os.getpid())"
+    function = app.function("reader", code)
+    first, second = (
+        json.load(app.functions.invoke(FunctionName=function)["Payload"]) for _ in "12"
+    )
+    assert first == second and first["errorType"] == "KeyError"
+    assert "has failed: KeyError" in server.new_warnings()[0]
+
+
 def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_destination(server, app):
     function, topic = app.function("reader", RAISES), app.sns.create_topic(Name="news")["TopicArn"]
     app.functions.put_function_event_invoke_config(

@@ -103,6 +103,8 @@ pub(crate) struct Function {
     /// Whether calls must never overlap. A higher concurrency shows that the server is not the emulator.
     takes_turns: bool,
     returns_nothing: bool,
+    /// Whether an accepted connection is proof enough that the server answers.
+    pub(crate) is_trusted: bool,
 }
 
 impl Function {
@@ -117,6 +119,7 @@ impl Function {
             takes_turns: concurrency == 1 && url.0.path().ends_with(EMULATOR_PATH),
             answered: watch::Sender::new(None),
             returns_nothing,
+            is_trusted: false,
             url,
             http,
         }
@@ -248,7 +251,8 @@ impl Function {
         if answered.is_some_and(|at| at.elapsed() < TRUSTED_FOR) {
             return Ok(());
         }
-        let probed = timeout(PROBE_TIMEOUT, self.connect(answered.is_none())).await;
+        let is_in_doubt = answered.is_none() && !self.is_trusted;
+        let probed = timeout(PROBE_TIMEOUT, self.connect(is_in_doubt)).await;
         let probed = probed.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
         self.answered
             .send_replace(probed.is_ok().then(Instant::now));

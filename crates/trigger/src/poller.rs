@@ -59,6 +59,12 @@ impl Trigger {
         })
     }
 
+    /// Takes an accepted connection as proof that the function's server answers. This is for a server that zonemq runs
+    /// itself, so that it is neither behind a forwarded port nor in a debugger.
+    pub fn trust_server(&mut self) {
+        self.function.is_trusted = true;
+    }
+
     /// The ARN of the queue.
     pub fn queue_arn(&self) -> &str {
         &self.description.arn

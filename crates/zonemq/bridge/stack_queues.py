@@ -72,9 +72,9 @@ class Queues:
 
     def update(self, url: str, old: Json, new: Json, _stack: str) -> Created:
         attributes = changes(attributes_in(old), attributes_in(new), DEFAULTS)
-        if new.get("KmsMasterKeyId") and "SqsManagedSseEnabled" not in new:
-            # The default would ask for both kinds of encryption at once.
-            attributes.pop("SqsManagedSseEnabled", None)
+        if "KmsMasterKeyId" in attributes and "SqsManagedSseEnabled" not in new:
+            # By default, a queue has exactly one of the two kinds of encryption.
+            attributes["SqsManagedSseEnabled"] = as_text(not attributes["KmsMasterKeyId"])
         if attributes:
             self._zonemq.call("sqs", "set_queue_attributes", QueueUrl=url, Attributes=attributes)
         updated = self.adopt({"QueueUrl": url})

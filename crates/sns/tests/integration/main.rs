@@ -6,6 +6,7 @@ mod delivery_policies;
 mod differences;
 mod email;
 mod fifo;
+mod functions;
 mod partitions;
 mod server;
 mod subscribers;

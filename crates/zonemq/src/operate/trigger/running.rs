@@ -28,7 +28,7 @@ pub(crate) struct Connection {
     client: Client,
     /// The URL of each node, for reports.
     nodes: Vec<String>,
-    /// The client that calls functions, if their server needs a special one.
+    /// The client that calls functions, if their server is the bridge to `MiniStack`.
     pub(super) caller: Option<reqwest::Client>,
 }
 
@@ -136,7 +136,7 @@ impl Triggers {
                     .clone(),
             };
             let trigger = Trigger::new(mapping, service.clone(), caller).await;
-            let trigger = trigger.map_err(|error| match error {
+            let mut trigger = trigger.map_err(|error| match error {
                 StartError::Queue(SqsError::Unavailable(..)) => anyhow!("{name}: {error}").into(),
                 StartError::Queue(SqsError::NoQueue(_)) => Failure::Usage(format!(
                     "{error} in {}: create it first, or give its ARN if it is in another region",
@@ -147,6 +147,9 @@ impl Triggers {
                 )),
                 StartError::Setting(_) => Failure::Usage(format!("{name}: {error}")),
             })?;
+            if connection.caller.is_some() {
+                trigger.trust_server();
+            }
             functions.push((function, trigger.queue_arn().to_owned()));
             all.push((name, trigger));
         }
