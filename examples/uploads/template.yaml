@@ -3,6 +3,12 @@ Parameters:
   Handler:
     Type: String
     Default: uploads.count
+  VisibilityTimeout:
+    Type: Number
+    Default: 5
+  MaxReceiveCount:
+    Type: Number
+    Default: 3
 Resources:
   Photos:
     Type: AWS::S3::Bucket
@@ -28,8 +34,10 @@ Resources:
     Type: AWS::SQS::Queue
     Properties:
       QueueName: uploads
-      VisibilityTimeout: 5
-      RedrivePolicy: { deadLetterTargetArn: !GetAtt Failed.Arn, maxReceiveCount: 3 }
+      VisibilityTimeout: !Ref VisibilityTimeout
+      RedrivePolicy:
+        deadLetterTargetArn: !GetAtt Failed.Arn
+        maxReceiveCount: !Ref MaxReceiveCount
   Failed:
     Type: AWS::SQS::Queue
     Properties:

@@ -38,19 +38,45 @@ fn elasticmq_config_loads_includes_and_warns_once_per_adjusted_setting() {
     fs::create_dir(&config).expect("a folder");
     let main = "# queues\rinclude \"more.conf\"\rqueues.orders {\r\
         receiveMessageWait = 30s, delay = 1d, defaultVisibilityTimeout = 1d, contentBasedDeduplication = true\r\
-        message-retention-period = 1s, maximum-message-size = 1G, copyTo = audit, tags { a = \"!\", b = 1 }\r\
+        message-retention-period = 1s, maximum-message-size = 1G, tags { a = \"!\", b = 1 }\r\
         deadLettersQueue { name = failed, maxReceiveCount = ${TRIES} }\r}";
-    let more =
-        "queues.bills { fifo = on, deadLettersQueue { name = failed, maxReceiveCount = \"3\" } }";
+    let more = "queues.bills { fifo = on, deadLettersQueue { name = \"unpaid.fifo\", maxReceiveCount = \"3\" } }";
     fs::write(config.join("X.CONF"), main).expect("a file");
     fs::write(config.join("more.conf"), more).expect("a file");
     let mut with = with_queues(home.path(), "config/X.CONF");
     let output = with.env("TRIES", "5000").output().expect("it runs");
-    assert_eq!(queue_names(&output), ["bills.fifo", "failed", "orders"]);
+    assert_eq!(
+        queue_names(&output),
+        ["bills.fifo", "failed", "orders", "unpaid.fifo"]
+    );
     let warnings = errors(&output);
-    assert_eq!(warnings.lines().count(), 10, "{warnings}");
-    let of_copies = "warning: config/X.CONF, line 5: the queue orders: copyTo";
-    assert_eq!(warnings.matches(of_copies).count(), 1, "{warnings}");
+    assert_eq!(warnings.lines().count(), 8, "{warnings}");
+    let of_size = "warning: config/X.CONF, line 5: the queue orders: maximum-message-size";
+    assert_eq!(warnings.matches(of_size).count(), 1, "{warnings}");
+}
+
+#[test]
+fn setting_that_keeps_messages_stops_a_temporary_cluster() {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(
+        home.path().join("e.conf"),
+        "queues.a {}\nmessages-storage.enabled = true",
+    )
+    .expect("a file");
+    let mut test = binary::command();
+    test.args(["test", "--port=0", "--stop-with-input"])
+        .env("PERSISTENCE", "1");
+    for (mut command, named) in [
+        (
+            with_queues(home.path(), "e.conf"),
+            "e.conf, line 2: messages-storage.enabled = true asks",
+        ),
+        (test, "the variable PERSISTENCE asks"),
+    ] {
+        let output = command.output().expect("it runs");
+        assert_eq!(output.status.code(), Some(2));
+        assert!(errors(&output).contains(named), "{}", errors(&output));
+    }
 }
 
 #[test]

@@ -277,7 +277,7 @@ fn queue_file_may_name_a_later_queue_and_warns_of_settings_for_localstack() {
         "test --local --port 0 --json --stop-with-input --queues q.toml",
     ))
     .current_dir(&home);
-    up.envs([("AWS_DEFAULT_REGION", "eu-west-1"), ("PERSISTENCE", "1")]);
+    up.env("AWS_DEFAULT_REGION", "eu-west-1");
     let piped = up
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -286,7 +286,5 @@ fn queue_file_may_name_a_later_queue_and_warns_of_settings_for_localstack() {
     let ready = std::io::Read::read_exact(up.stdout.as_mut().expect("piped"), &mut [0]);
     let errors = binary::errors(&up.wait_with_output().expect("it ends"));
     assert!(ready.is_ok(), "{errors}");
-    for part in ["add --region eu-west-1", "PERSISTENCE is ignored"] {
-        assert!(errors.contains(part), "{errors}");
-    }
+    assert!(errors.contains("add --region eu-west-1"), "{errors}");
 }

@@ -32,6 +32,8 @@ for folder in tmp root etc/localstack docker-entrypoint-initaws.d; do
     mkdir -p "$root/$folder"
     mount -t tmpfs tmpfs "$root/$folder"
 done
+mkdir -p "$root/var/lib/localstack" "$volumes.kept"
+mount --bind "$volumes.kept" "$root/var/lib/localstack"
 cd "$volumes"
 for file in $(find . -type f); do
     install -D /dev/null "$root/$file"
@@ -55,7 +57,7 @@ class Container:
 
     def __init__(self, image, folder, files, command, variables):
         volumes, self.log_file = folder / "volumes", folder / "log"
-        volumes.mkdir()
+        volumes.mkdir(exist_ok=True)
         for name, text in files.items():
             file = pathlib.Path(f"{volumes}{name}")
             file.parent.mkdir(parents=True, exist_ok=True)
@@ -146,6 +148,7 @@ def test_a_compose_file_of_localstack_gets_its_queues_and_passes_its_health_chec
     container(f"""curl -sf {server}/_localstack/init/ready | grep '"completed": true,'""")
     received = container(f"awslocal sqs receive-message --queue-url {server}/000000000000/orders")
     assert "shoes" in received and "arn:aws:sns:eu-west-1:000000000000:shop" in received
+    container(f"""curl -sf {server}/health | grep '"sqs": "running"'""")
     container(f"wget -qO- {server}/_ministack/ready {server}/_floci/health")
     container("python -c 'import requests' && zip -q /tmp/a /etc/hosts && unzip -t /tmp/a")
     assert "shoes" in container("zonemq health && zonemq peek orders --json")
@@ -198,17 +201,15 @@ def test_a_command_that_localstack_ignores_gets_a_warning(start):
     assert "the command 'sh -c true' is ignored" in start(command=["sh", "-c", "true"]).log()
 
 
-def test_port_and_options_can_be_changed_and_persistence_gets_a_warning(start):
+def test_port_and_options_can_be_changed(start):
     container = start(
         {"/tmp/queues.toml": "[queues.orders]\n"},
         ["--queues", "/tmp/queues.toml"],
         GATEWAY_LISTEN="0.0.0.0:4567",
         AWS_DEFAULT_REGION="eu-west-1",
-        PERSISTENCE="1",
     )
     assert container.queues() == ["orders"]
     container("curl -sf localhost:4567/health")
-    assert "PERSISTENCE is ignored" in container.log()
 
 
 def test_a_second_folder_of_scripts_and_a_region_of_another_emulator_get_one_warning_each(start):
@@ -286,8 +287,8 @@ def test_the_variable_services_adds_those_of_ministack_that_run_no_code(start):
     container("aws --endpoint-url http://localstack:4566 s3 cp /etc/hosts s3://photos/shoes.jpg")
     container.until(lambda: "shoes.jpg" in container("zonemq peek uploads --json"))
     for call in ("lambda list-functions", "cloudformation list-stacks", "kinesis list-streams"):
-        assert container.attempt(f"awslocal {call}").returncode != 0
-    container("awslocal s3 ls")
+        assert "add it to the variable SERVICES" in container.attempt(f"awslocal {call}").stderr
+    container("awslocal s3 ls && awslocal dynamodbstreams list-streams")
     assert container.log().count("warning") == 1
     assert "lambda of SERVICES" in container.log()
 
@@ -295,3 +296,29 @@ def test_the_variable_services_adds_those_of_ministack_that_run_no_code(start):
 def test_services_that_run_code_are_offered_on_request(start):
     container = start(command=["--other-services-from-anywhere"], SERVICES="sqs,lambda")
     container("awslocal lambda list-functions")
+
+
+def test_without_services_ministack_starts_at_the_first_call_and_runs_no_code(start):
+    container = start({f"{READY}/1.sh": "awslocal sqs create-queue --queue-name orders"})
+    container("""curl -sf localhost:4566/_localstack/health | grep '"s3": "available"'""")
+    container("curl -sf -X POST 'localhost:4566/admin/reset?other-services'")
+    has_started = "grep -qs 'bridge/main[.]py' /proc/*/cmdline"
+    assert container.attempt(has_started).returncode != 0
+    container(f"awslocal s3 mb s3://photos && {has_started}")
+    assert "from-anywhere" in container.attempt("awslocal lambda list-functions").stderr
+    assert "warning" not in container.log()
+
+
+@pytest.mark.parametrize("stop", [signal.SIGTERM, signal.SIGKILL])
+def test_with_persistence_the_next_container_has_the_messages_and_objects(start, stop):
+    script = {f"{READY}/1.sh": "awslocal sqs create-queue --queue-name orders && touch /tmp/ran"}
+    first = start(script, PERSISTENCE="1")
+    first("zonemq send orders shoes && awslocal s3 mb s3://photos")
+    first("awslocal s3 cp /etc/hosts s3://photos/hosts")
+    os.kill(first.pid(), stop)
+    first.process.wait()
+    second = start(script, PERSISTENCE="1")
+    assert "shoes" in second("test -e /tmp/ran && zonemq peek orders")
+    assert "localhost" in second("awslocal s3 cp s3://photos/hosts -")
+    assert "from-anywhere" in second.attempt("awslocal lambda list-functions").stderr
+    assert "warning" not in second.log()

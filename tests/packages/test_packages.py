@@ -302,6 +302,14 @@ def test_the_image_with_faults_disabled_refuses_them_and_reads_its_queue_file(co
 
 
 @needs_root
+@pytest.mark.parametrize("command", ["container", "test"])
+def test_the_image_keeps_messages_if_an_elasticmq_file_says_so(container, command):
+    files = {"opt/elasticmq.conf": "messages-storage { enabled = true }"}
+    assert "warning: /opt/elasticmq.conf" not in container(CREATE + SEND_ONE, [command], files)
+    assert "<Body>shoes" in container(RECEIVE, [command])
+
+
+@needs_root
 def test_the_image_reports_stored_settings_that_were_removed_from_its_queue_file(container):
     container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders { delay = 10 seconds } }"})
     told = container(SEND_ONE, files={"opt/elasticmq.conf": "queues { orders {} }"})

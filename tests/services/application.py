@@ -1,10 +1,12 @@
 """A server with MiniStack, and the clients of an application."""
 
+import contextlib
 import functools
 import io
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import time
 import urllib.request
@@ -104,6 +106,49 @@ class Server:
         return new
 
 
+class Cluster:
+    """`zonemq up --detach` in a folder. It is stopped at the end."""
+
+    def __init__(self, folder):
+        self.data = folder / "data"
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.run("down")
+
+    def run(self, *words, **variables):
+        """Returns the exit code of a command for this cluster, and all that it has printed."""
+        done = subprocess.run(
+            [PROGRAM, *words, "--data", self.data],
+            check=False,
+            env=os.environ | variables,
+            capture_output=True,
+            text=True,
+        )
+        return done.returncode, done.stdout + done.stderr
+
+    def up(self, *options):
+        """Returns an application at the regional address."""
+        code, printed = self.run("up", "--detach", "--port=0", "--json", *options)
+        assert code == 0, printed
+        started = json.loads(printed.splitlines()[0])
+        self.nodes = [it["endpoint"] for it in started["nodes"]]
+        return Application(started["regional_endpoint"])
+
+    def restart(self, *options):
+        assert self.run("down")[0] == 0 and not processes_in(self.data)
+        return self.up(*options)
+
+    def crash(self):
+        """Kills all processes."""
+        for process in processes_in(self.data):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, signal.SIGKILL)
+        eventually(lambda: not processes_in(self.data))
+
+
 class Application:
     """Has a client for each service as an attribute, such as `s3`."""
 
@@ -153,6 +198,18 @@ class Application:
         return self.functions.create_function(
             FunctionName=name, Role=self.role, Code={"ZipFile": packed.getvalue()}, **settings
         )["FunctionArn"]
+
+    def table(self, name):
+        self.dynamodb.create_table(
+            TableName=name,
+            BillingMode="PAY_PER_REQUEST",
+            KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
+            AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}],
+        )
+
+    def keys_of(self, bucket):
+        pages = self.s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
+        return {it["Key"] for page in pages for it in page.get("Contents", [])}
 
     def deploy(self, resources, verb="create", stack="shop", **others):
         """Returns the outputs."""

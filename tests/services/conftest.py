@@ -1,7 +1,7 @@
 """Servers with `--other-services ministack`, which must be in `PATH`."""
 
 import pytest
-from application import Application, Server
+from application import Application, Cluster, Server
 
 
 @pytest.fixture(scope="session")
@@ -16,6 +16,13 @@ def server(shared_server):
     yield shared_server
     shared_server.reset("other-services")
     assert shared_server.new_warnings() == []
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    """A cluster that keeps its data, and has not been started."""
+    with Cluster(tmp_path) as cluster:
+        yield cluster
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import urllib.error
@@ -146,3 +147,20 @@ assert "shoes.jpg" in app.events_in("seen")[0]["body"]
 """
     code, printed = under_with([], sys.executable, "-c", script, ZONEMQ_AUTH="on")
     assert code == 0, printed
+
+
+def test_init_scripts_wait_for_an_emulator_that_starts_late(tmp_path):
+    with socket.socket() as late:
+        late.bind(("127.0.0.1", 0))
+        (tmp_path / "init.py").write_text(
+            f"import socket; socket.create_connection({late.getsockname()}); print('connected')"
+        )
+        options = [f"--other-services=http://127.0.0.1:{late.getsockname()[1]}", "--init-scripts"]
+        words = [PROGRAM, "with", *options, tmp_path / "init.py", "--", "true"]
+        with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as zonemq:
+            assert "the init scripts wait for the emulator" in zonemq.stderr.readline()
+            late.listen()
+            with late.accept()[0] as connection:
+                connection.recv(1 << 16)
+                connection.sendall(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n")
+            assert zonemq.stderr.read() == "connected\n"

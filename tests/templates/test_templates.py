@@ -5,7 +5,7 @@ import re
 import sys
 
 import pytest
-from application import Server, under_with
+from application import WITH_MINISTACK, Cluster, Server, eventually, under_with
 
 from shop import Shop
 
@@ -40,6 +40,24 @@ def test_the_application_is_deployed_works_and_is_updated_and_destroyed(tool, tm
         shop.destroy()
         assert app.names() == [] and "shop" not in shop.stacks()
         assert server.new_warnings() == []
+
+
+def test_the_application_of_the_cdk_is_still_there_after_a_restart(tmp_path):
+    with Cluster(tmp_path) as cluster:
+        shop = Shop("cdk", cluster.up(*WITH_MINISTACK).endpoint, tmp_path)
+        shop.deploy()
+        shop.upload("shoes.jpg")
+        shop.seen("uploads", 1)
+        eventually(shop.is_idle)
+        app = cluster.restart()
+        shop.upload("hat.jpg")
+        assert shop.seen("uploads", 2) == ["1:shoes.jpg", "1:hat.jpg"]
+        shop.deploy(release=2)
+        shop.upload("coat.jpg")
+        assert shop.seen("uploads", 3)[-1] == "2:coat.jpg"
+        assert app.keys_of(shop.outputs["Bucket"]) == {"shoes.jpg", "hat.jpg", "coat.jpg"}
+        shop.destroy()
+        assert app.names() == [] and "shop" not in shop.stacks()
 
 
 def test_chaos_finds_that_the_handler_is_not_idempotent():

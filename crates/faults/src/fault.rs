@@ -40,7 +40,7 @@ pub struct Fault {
     pub forbids_detours: bool,
 }
 
-/// The effect of a fault on one link, disk, set of clients, or on queues.
+/// The effect of a fault on one link, disk, set of clients or service, or on queues.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "on", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Effect {
@@ -74,6 +74,13 @@ pub enum Effect {
         /// The name of the queue or topic; `None` for all.
         #[serde(default)]
         queue: Option<String>,
+    },
+    /// Lets calls fail that are passed on to another emulator, at all nodes and routers.
+    Service {
+        /// The name of the service in signatures, such as `dynamodb`.
+        service: String,
+        /// The share of its calls that fail.
+        share: f64,
     },
 }
 
@@ -112,9 +119,33 @@ pub enum FaultError {
         "chaos works only in temporary clusters that require no signatures: use `zonemq with` or `zonemq test`, without --auth on"
     )]
     ChaosNotAllowed,
+    /// The node passes no calls on.
+    #[error("fail-service needs a cluster that was started with --other-services")]
+    NoOtherServices,
+    /// The service is one of zonemq.
+    #[error(
+        "fail-service is not for SQS and SNS: use another fault, such as `kill majority` or `chaos server-error`"
+    )]
+    OwnService,
     /// A queue would have two behaviours.
     #[error("{0} is on already, and a queue has one behaviour at a time: undo that fault first")]
     OtherBehaviour(Behaviour),
+}
+
+/// Rejects an [effect on a service](Effect::Service) that cannot be.
+pub fn check_service(service: &str, share: f64) -> Result<(), FaultError> {
+    if ["sqs", "sns"].contains(&service) {
+        Err(FaultError::OwnService)
+    } else if !(1..=MAX_NAME_BYTES).contains(&service.len()) {
+        Err(FaultError::OutOfRange(
+            "the name of a service",
+            "1 to 256 bytes",
+        ))
+    } else if !(0.0..=1.0).contains(&share) {
+        Err(FaultError::OutOfRange("share", "from 0 to 1"))
+    } else {
+        Ok(())
+    }
 }
 
 impl Fault {
@@ -170,6 +201,7 @@ impl Fault {
                         "1 to 256 bytes",
                     ));
                 }
+                Effect::Service { service, share } => check_service(service, *share)?,
                 Effect::Disk { .. } | Effect::Clients { .. } | Effect::Chaos { .. } => {}
             }
         }

@@ -4,5 +4,5 @@ pub mod chaos;
 mod fault;
 mod rules;
 
-pub use fault::{Effect, Fault, FaultError, MAX_FAULTS, MAX_MILLIS};
+pub use fault::{Effect, Fault, FaultError, MAX_FAULTS, MAX_MILLIS, check_service};
 pub use rules::{ClientRule, DiskRule, FaultRules, LinkRule, Passage};

@@ -1,9 +1,7 @@
 //! What nodes and routers know of the bridge: the Python code in the process of `MiniStack`, which puts zonemq in the place
 //! of its SQS and SNS. `crates/zonemq/bridge/README.md` describes it.
 
-use axum::http::{HeaderMap, HeaderValue};
-
-use crate::config::OtherServices;
+use serde_json::{Map, Value, json};
 
 /// Begins the `User-Agent` of all requests of the bridge.
 pub(crate) const AGENT: &str = "zonemq-bridge";
@@ -16,14 +14,17 @@ pub const HEADER_OF_OWN_PATHS: &str = "x-zonemq-secret";
 /// The header in which the secret admits a request to `MiniStack`'s services, and to nothing else.
 pub(crate) const HEADER_OF_CALLS: &str = "x-zonemq-passed-on";
 
-/// Adds the secret in this header, if the emulator has the bridge.
-pub(crate) fn add_secret(to: &OtherServices, header: &'static str, headers: &mut HeaderMap) {
-    let secret = to
-        .bridge_secret
-        .as_ref()
-        .map(|it| HeaderValue::from_str(it.expose()));
-    // The secret is hexadecimal, and so a valid value.
-    if let Some(Ok(secret)) = secret {
-        headers.insert(header, secret);
-    }
+/// The header with which the bridge marks a response for a service that is switched off.
+pub(crate) const NOT_OFFERED: &str = "x-zonemq-not-offered";
+
+/// What `/_localstack/health` lists before `MiniStack` has started: the services for which scripts commonly wait, under
+/// LocalStack's names.
+pub(crate) fn health_before_start() -> Value {
+    let names = "acm apigateway cloudwatch dynamodb dynamodbstreams ec2 events firehose iam kinesis kms logs route53 s3 \
+                 scheduler secretsmanager ses ssm stepfunctions";
+    let services: Map<_, _> = names
+        .split(' ')
+        .map(|it| (it.to_owned(), json!("available")))
+        .collect();
+    json!({ "services": services })
 }

@@ -5,8 +5,11 @@ pub(crate) mod setup;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use axum::http::{HeaderMap, HeaderValue};
 use zonemq_admin::responses::PeerInfo;
 use zonemq_keys::{ClusterKey, KmsKeys, Secret};
 use zonemq_policy::Subnet;
@@ -340,7 +343,7 @@ pub struct NodeConfig {
     pub clock_command: ClockCommand,
     /// The queue file and init scripts that a server for tests or development processes before it is ready.
     pub setup: Setup,
-    /// Where a server for tests passes requests for other services of AWS.
+    /// Where a local cluster passes requests for other services of AWS.
     pub other_services: Option<OtherServices>,
     /// Injected faults; `None` if fault injection is disabled.
     pub faults: Option<ActiveFaults>,
@@ -354,7 +357,7 @@ pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
     data.join("snapshots")
 }
 
-/// Another emulator of AWS, which shares the address of a server for tests.
+/// Another emulator of AWS, which shares the address of a local cluster.
 #[derive(Clone, Debug)]
 pub struct OtherServices {
     /// The address at which the emulator listens for plain HTTP.
@@ -365,6 +368,8 @@ pub struct OtherServices {
     pub from_networks: Vec<Subnet>,
     /// The secret that admits requests, if the emulator is `MiniStack` with the bridge to this cluster.
     pub bridge_secret: Option<Secret<String>>,
+    /// Whether the emulator has not started yet, because it starts at the first call.
+    pub awaits_first_call: Arc<AtomicBool>,
     /// Whether the emulator gets only those calls of STS that zonemq does not answer.
     pub is_only_for_sts: bool,
     /// Receives warnings for the user about forwarded calls that expect the emulator to reach a queue or topic. While the
@@ -375,5 +380,14 @@ pub struct OtherServices {
 impl OtherServices {
     pub(crate) fn is_bridge(&self) -> bool {
         self.bridge_secret.is_some()
+    }
+
+    /// Adds the secret in this header, if the emulator has the bridge.
+    pub(crate) fn add_secret(&self, header: &'static str, headers: &mut HeaderMap) {
+        let secret = self.bridge_secret.as_ref();
+        // The secret is hexadecimal, and so a valid value.
+        if let Some(Ok(secret)) = secret.map(|it| HeaderValue::from_str(it.expose())) {
+            headers.insert(header, secret);
+        }
     }
 }

@@ -175,7 +175,6 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLeases>) -> Router {
     let (config, admin) = (&node.api.config, &node.admin);
     Router::new()
-        .route("/health", get(health::health))
         .route("/health/live", get(health::live))
         .route("/admin/status", get(node_status::status))
         .route("/admin/statuses", get(survey::statuses))

@@ -83,6 +83,7 @@ mod message_kinds;
 mod mistakes;
 mod tls;
 
+pub use api::forwarding::ServiceCall;
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
 pub use cluster_query::names::is_near_match;

@@ -155,6 +155,10 @@ kinds! {
         .amount(Amount { unit: "times as long", possible: 1.0..=1e6, by_chance: (2.0, 10.0) }),
     /// Their work fails at its end, as during an outage of their database; `amount`: share of the work, by default all.
     FailWorkers: both_engines(&["fault: fail-workers"]).amount(share(1.0, 1.0)),
+
+    /// Calls of the service in the target fail, as if it were unavailable; `amount`: share of the calls, by default all.
+    /// Only a command makes such calls, so the simulator refuses it.
+    FailService: both_engines(&[]).amount(share(1.0, 1.0)),
 }
 
 const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];

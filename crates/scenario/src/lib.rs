@@ -12,6 +12,7 @@ mod links;
 mod plan;
 mod read;
 mod scenario;
+mod service;
 mod settings;
 mod single;
 mod size;

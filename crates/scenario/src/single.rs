@@ -36,6 +36,7 @@ pub fn of_kind(kind: Kind) -> String {
     let (target, and) = match kind {
         Kind::ReadError => ("n1", RESTARTS_OF_N1),
         Kind::DiskFull | Kind::SmallDisk => ("leader", SHORT_LOG_FILES),
+        Kind::FailService => ("dynamodb", ""),
         Kind::NodeRemoved => ("leader", A_NODE_ADDED),
         _ if kind.hits_workers() => ("all", "\n[workers]\nwork_millis = 50\n"),
         _ if kind.destroys_durable_data() => ("n1", ""),
@@ -49,6 +50,8 @@ pub fn of_kind(kind: Kind) -> String {
     };
     let (whom, load) = if kind.hits_workers() {
         ("workers meet", String::new())
+    } else if kind == Kind::FailService {
+        ("command meets", String::new())
     } else {
         let lanes = r#"lanes = ["standard", "fifo"]"#;
         let load =

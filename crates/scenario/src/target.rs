@@ -6,6 +6,8 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
+use crate::service;
+
 /// The target of a fault. Roles are resolved when the fault begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
@@ -32,6 +34,8 @@ pub enum Target {
     LeaderZone,
     /// All of these targets.
     List(Vec<Target>),
+    /// A service of another emulator, by its name in signatures. Only `fail-service` has this target.
+    Service(String),
 }
 
 /// The state of a cluster that is needed to resolve targets.
@@ -74,6 +78,9 @@ pub enum TargetError {
     /// A link needs two different nodes.
     #[error("{0} is not a link between two nodes")]
     NoLink(String),
+    /// A service has no nodes.
+    #[error("{0} is a service, which only fail-service can hit")]
+    NoNodes(Target),
 }
 
 impl Members {
@@ -133,6 +140,7 @@ impl Target {
                 let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
                 return Err(TargetError::NoNode(names.join(", ")));
             }
+            Target::Service(_) => return Err(TargetError::NoNodes(self.clone())),
             Target::Leader => vec![members.leader()?],
             Target::Follower => {
                 let leader = members.leader()?;
@@ -202,7 +210,8 @@ impl Target {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a target: use leader, follower, any, minority, leader-minority, majority, all, \
-     leader-zone, zone:NAME, a node's name like n2, or a list of these"
+     leader-zone, zone:NAME, a node's name like n2, or a list of these. For fail-service, use a service such as \
+     dynamodb, or service:NAME"
 )]
 pub struct InvalidTarget(String);
 
@@ -225,7 +234,12 @@ impl FromStr for Target {
             "all" => Target::All,
             "leader-zone" => Target::LeaderZone,
             "zone:?" => Target::AnyZone,
-            _ => return zone_or_node(text).ok_or_else(|| InvalidTarget(text.to_owned())),
+            _ => {
+                let other = service::named(text)
+                    .map(Target::Service)
+                    .or_else(|| zone_or_node(text));
+                return other.ok_or_else(|| InvalidTarget(text.to_owned()));
+            }
         })
     }
 }
@@ -250,6 +264,7 @@ impl fmt::Display for Target {
             Target::Majority => f.write_str("majority"),
             Target::All => f.write_str("all"),
             Target::Zone(name) => write!(f, "zone:{name}"),
+            Target::Service(name) => f.write_str(&service::target_of(name)),
             Target::AnyZone => f.write_str("zone:?"),
             Target::LeaderZone => f.write_str("leader-zone"),
             Target::List(targets) => {

@@ -28,6 +28,12 @@ pub enum Impossible {
         /// The nodes and zones that there are.
         places: String,
     },
+    /// Only a command calls other services.
+    #[error(
+        "fail-service hits only the calls of a command, and only as a [[fault]]: use `zonemq with --other-services ministack \
+         --scenario FILE`. Simulated workers have fail-workers"
+    )]
+    NoCommand,
     /// A latency is given for something that is not a link between zones.
     #[error("{pair} is not a pair of zones such as a-b: the cluster has {places}")]
     NoZones { pair: String, places: String },
@@ -113,6 +119,7 @@ impl ClusterNames {
             | Target::All
             | Target::AnyZone
             | Target::LeaderZone => true,
+            Target::Service(_) => false,
         }
     }
 
@@ -202,6 +209,9 @@ impl Scenario {
                 pair: pair.clone(),
                 places: places.names(),
             });
+        }
+        if self.kinds().contains(&Kind::FailService) {
+            return Err(Impossible::NoCommand);
         }
         let mut of_workers = self.kinds().into_iter().filter(|kind| kind.hits_workers());
         if let Some(kind) = of_workers.next().filter(|_| self.workload.jobs.is_none()) {
@@ -365,6 +375,16 @@ mod tests {
         joined.fault.extend(with_fault("leader", 0).fault);
         joined.fault[1].kind = Kind::NodeAdded;
         assert_eq!(joined.check_targets(&three), Ok(()));
+    }
+
+    #[test]
+    fn a_service_fails_only_for_a_command_and_is_no_target_of_other_faults() {
+        let three = Size::default().places();
+        let mut scenario = with_fault("dynamodb", 1);
+        let refusal = scenario.check_targets(&three);
+        assert!(matches!(refusal, Err(Impossible::NoTarget { .. })));
+        scenario.fault[0].kind = Kind::FailService;
+        assert_eq!(scenario.check_targets(&three), Err(Impossible::NoCommand));
     }
 
     #[test]

@@ -23,7 +23,10 @@ pub use crate::topic_signatures::{
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent settings of the server")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent settings of the server"
+)]
 pub struct RequestCaller {
     /// The account id, twelve digits.
     pub account: String,

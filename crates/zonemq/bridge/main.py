@@ -6,14 +6,18 @@ serve. MiniStack's own command would listen on the port that it writes into URLs
 
 import asyncio
 import contextlib
+import fcntl
+import functools
 import importlib.metadata
 import importlib.util
 import json
 import os
+import pathlib
 import resource
 import signal
 import sys
 import threading
+import time
 import traceback
 from typing import Any, NoReturn
 
@@ -21,6 +25,7 @@ from lines import Lines
 
 # zonemq's exit code for a mistake of the user.
 USAGE = 2
+POLL_SECONDS = 0.5
 # What does not work without each of these modules.
 OPTIONAL_MODULES = {"boto3": "most functions in Python", "samtranslator": "templates of SAM"}
 
@@ -44,11 +49,29 @@ def stop_with_input() -> None:
     os.kill(os.getpid(), signal.SIGTERM)
 
 
+def stop_with_file(lock: pathlib.Path) -> None:
+    while lock.exists():
+        time.sleep(POLL_SECONDS)
+    os.killpg(os.getpid(), signal.SIGKILL)
+
+
+def hold(lock: pathlib.Path) -> None:
+    """zonemq finds this process as the holder of the file's first byte, until it ends."""
+    file = os.open(lock, os.O_WRONLY | os.O_CREAT, 0o600)
+    fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
+    os.ftruncate(file, 0)
+    os.write(file, f"{os.getpid()}\n".encode())
+
+
 async def serve_and_end(settings: dict[str, Any], listener: int, lines: Lines) -> NoReturn:
     import server  # noqa: PLC0415
+    from state import LoadError  # noqa: PLC0415
 
     try:
         await server.run(settings, listener, lines)
+    except LoadError as error:
+        print(f"zonemq: {error}", file=sys.stderr, flush=True)
+        os._exit(USAGE)
     except Exception:
         traceback.print_exc()
     # zonemq has made this process the leader of a group, which MiniStack's functions inherit.
@@ -61,7 +84,9 @@ def main() -> None:
     listener = os.dup(sys.stdout.fileno())
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
     check_installation(settings, lines)
-    threading.Thread(target=stop_with_input, daemon=True).start()
+    hold(lock := pathlib.Path(settings["lock"]))
+    stop = functools.partial(stop_with_file, lock) if settings["is_detached"] else stop_with_input
+    threading.Thread(target=stop, daemon=True).start()
     # Each open call holds a connection. macOS refuses an unlimited number.
     with contextlib.suppress(ValueError, OSError):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)

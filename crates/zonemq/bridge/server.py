@@ -3,6 +3,8 @@
 import asyncio
 import logging
 import signal
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 from hypercorn.asyncio import serve
 from hypercorn.config import Config
@@ -23,8 +25,21 @@ from lines import Lines
 from mappings import Mappings
 from outbox import Outbox
 from patches import Patches
+from state import State
 
 FLUSH_SECONDS = 3
+
+
+async def mark_unless_offered(dispatch: Callable[..., Awaitable[Any]], *request: object) -> Any:
+    """No SDK shows MiniStack's refusal of a service, so zonemq replaces it."""
+    status, headers, body = await dispatch(*request)
+    if (
+        status == 400
+        and isinstance(body, bytes)
+        and body.startswith(b'{"error": "Unsupported service')
+    ):
+        headers["x-zonemq-not-offered"] = "true"
+    return status, headers, body
 
 
 async def run(settings: Json, listener: int, lines: Lines) -> None:
@@ -44,7 +59,21 @@ async def run(settings: Json, listener: int, lines: Lines) -> None:
     functions, mappings = Functions(patches, zonemq, lines), Mappings(patches, types, zonemq)
     # zonemq runs the init scripts, and MiniStack has no setting to leave them out.
     patches.replace("app", "_collect_scripts")(lambda *_: [])
+    patches.replace("app", "_dispatch_service_request")(mark_unless_offered)
+    state = settings["state"] and State(settings["state"], settings["version"], patches, lines)
     from ministack import app  # noqa: PLC0415
+
+    for name in [it for it in app.SERVICE_HANDLERS if it.startswith(tuple(settings["withheld"]))]:
+        del app.SERVICE_HANDLERS[name]
+    if state:
+        state.load(app)
+
+    async def call_ministack(scope: Json, *channels: object) -> None:
+        try:
+            await app.app(scope, *channels)
+        finally:
+            if state and scope.get("method") not in ("GET", "HEAD"):
+                state.note_call()
 
     async def ready(*_request: object) -> Response:
         return Response.of(200, {})
@@ -67,11 +96,13 @@ async def run(settings: Json, listener: int, lines: Lines) -> None:
     config.errorlog = logging.getLogger("hypercorn")
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
-    gate = Gate(settings["secret"], routes, app.app)
+    gate = Gate(settings["secret"], routes, call_ministack)
     # The server runs on while events are flushed, and ends with the process.
-    serving = asyncio.create_task(serve(gate, config, shutdown_trigger=asyncio.Event().wait))
-    await asyncio.wait([serving, asyncio.create_task(stop.wait())], return_when="FIRST_COMPLETED")
-    if serving.done():
-        serving.result()
+    work = [serve(gate, config, shutdown_trigger=asyncio.Event().wait), stop.wait()]
+    running = [asyncio.create_task(it) for it in work + ([state.keep_saved()] if state else [])]
+    done, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+    done.pop().result()
+    if state:
+        await state.save_changes()
     if lost := await asyncio.to_thread(outbox.flush, FLUSH_SECONDS):
         lines.warn(f"{lost} events of other services are lost, because zonemq did not take them")

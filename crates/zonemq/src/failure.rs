@@ -58,6 +58,7 @@ impl From<TargetError> for Failure {
             TargetError::NoNode(_)
             | TargetError::NoZone(..)
             | TargetError::TooSmall(_)
+            | TargetError::NoNodes(_)
             | TargetError::NoLink(_) => Failure::Usage(unmet.to_string()),
         }
     }

@@ -5,8 +5,10 @@
 
 use std::fmt::Display;
 use std::net::IpAddr;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use axum::BoxError;
 use axum::body::Body;
 use axum::http::header::{
     CONNECTION, HeaderName, ORIGIN, PROXY_AUTHORIZATION, REFERER, TE, UPGRADE,
@@ -19,6 +21,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::time::timeout;
 use zonemq_sqs::OtherService;
+use zonemq_sqs::shared::signed_service;
 use zonemq_world::{AnyWorld, Network, World};
 
 use super::context::ApiContext;
@@ -27,8 +30,11 @@ use crate::access::path_permissions::{is_own_path, only_resembles_own_path};
 use crate::bridge;
 use crate::cluster_query::peer::json_request;
 use crate::config::{OtherServices, PlainHttp};
+use crate::fault_injection::active_faults::ActiveFaults;
+use crate::fault_injection::failing_services::FailingServices;
 use crate::http::client::send_request;
 use crate::http::origin_check::OriginCheck;
+use crate::http::request_body::discard;
 
 /// The paths that reset moto, `MiniStack` and LocalStack.
 pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
@@ -36,6 +42,9 @@ pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
     "/_ministack/reset",
     "/_localstack/state/reset",
 ];
+
+const NOT_OFFERED: &str = "This server does not offer this service. In the image zonemq-localstack, add it to the variable SERVICES. \
+                           A service that runs code, such as Lambda, also needs the command --other-services-from-anywhere.";
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -70,6 +79,25 @@ pub(crate) struct Forwarding<'a> {
     pub(crate) world: &'a AnyWorld,
     pub(crate) origin_check: &'a OriginCheck,
     pub(crate) plain_http: PlainHttp,
+    pub(crate) failing: FailingServices,
+}
+
+/// Marks the response to a call that was passed on, or that the fault `fail-service` has hit.
+#[derive(Clone, Debug)]
+pub struct ServiceCall {
+    /// The name of the service in the call's signature.
+    pub service: String,
+    /// Whether the fault has hit it.
+    pub has_failed: bool,
+}
+
+/// The status and the code with which a service says that it is unavailable. All SDKs retry after these.
+fn unavailable(service: &str) -> (StatusCode, &'static str) {
+    match service {
+        "lambda" => (StatusCode::INTERNAL_SERVER_ERROR, "ServiceException"),
+        "ec2" => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable"),
+    }
 }
 
 impl<'a> Forwarding<'a> {
@@ -80,6 +108,9 @@ impl<'a> Forwarding<'a> {
             world: &node.world,
             origin_check: &node.origin_check,
             plain_http: node.config.plain_http,
+            failing: (node.config.faults.as_ref())
+                .map(ActiveFaults::failing_services)
+                .unwrap_or_default(),
         })
     }
 
@@ -113,10 +144,52 @@ impl<'a> Forwarding<'a> {
         if let Err(why) = self.check_caller(caller) {
             return refused(why.to_owned());
         }
+        let is_of_emulator = ["/_", "/moto-api/"]
+            .iter()
+            .any(|it| head.uri().path().starts_with(it));
+        let unsigned = if is_of_emulator { "" } else { "s3" };
+        let service = signed_service(&head).unwrap_or(unsigned).to_owned();
+        let has_failed = self.failing.fails(&service, self.world.random());
+        let mut response = if has_failed {
+            discard(&head, request.into_body()).await;
+            let (status, code) = unavailable(&service);
+            error(
+                status,
+                code,
+                format!("{service} is unavailable: zonemq has the fault fail-service"),
+            )
+        } else {
+            match self.pass_on(&head, request).await {
+                Ok(response) if response.headers().contains_key(bridge::NOT_OFFERED) => error(
+                    StatusCode::BAD_REQUEST,
+                    "ServiceNotOffered",
+                    NOT_OFFERED.to_owned(),
+                ),
+                Ok(response) => response,
+                Err(why) => error(
+                    StatusCode::BAD_GATEWAY,
+                    "BadGateway",
+                    self.unreachable(&why),
+                ),
+            }
+        };
+        response.extensions_mut().insert(ServiceCall {
+            service,
+            has_failed,
+        });
+        response
+    }
+
+    async fn pass_on(
+        &self,
+        head: &Request<Bytes>,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, BoxError> {
+        self.to.awaits_first_call.store(false, Ordering::Relaxed);
         let (request, watch) = if self.to.is_bridge() {
             (request, None)
         } else {
-            TargetWatch::of(&head, request)
+            TargetWatch::of(head, request)
         };
         let response = self.exchange(request).await;
         if let (Some(watch), Ok(response)) = (watch, &response)
@@ -125,13 +198,7 @@ impl<'a> Forwarding<'a> {
             // If the channel is full, the warning is dropped: the user gets enough others.
             let _ = self.to.warnings.try_send(warning);
         }
-        response.unwrap_or_else(|why| {
-            error(
-                StatusCode::BAD_GATEWAY,
-                "BadGateway",
-                self.unreachable(&why),
-            )
-        })
+        response
     }
 
     /// Rejects a caller whose network may not use the other emulator.
@@ -150,6 +217,10 @@ impl<'a> Forwarding<'a> {
     /// Calls one of the emulator's own paths. Returns its JSON, or `None` for a status that is no success, as for an
     /// unknown path. Fails if the emulator cannot be reached, or responds with 503.
     pub(crate) async fn ask(&self, method: Method, path: &str) -> Result<Option<Value>, String> {
+        // An emulator that has not started is healthy and empty, and a health check or a reset must not start it.
+        if self.to.awaits_first_call.load(Ordering::Relaxed) {
+            return Ok(Some(bridge::health_before_start()));
+        }
         let (address, limit) = (
             &self.to.address,
             if method == Method::GET {
@@ -164,7 +235,7 @@ impl<'a> Forwarding<'a> {
         } else {
             bridge::HEADER_OF_CALLS
         };
-        bridge::add_secret(self.to, header, request.headers_mut());
+        self.to.add_secret(header, request.headers_mut());
         let response = timeout(limit, send_request(self.world, address, request)).await;
         let why = match response {
             Ok(Ok((StatusCode::SERVICE_UNAVAILABLE, _))) => "it is not ready".to_owned(),
@@ -186,10 +257,7 @@ impl<'a> Forwarding<'a> {
         )
     }
 
-    async fn exchange(
-        &self,
-        mut request: Request<Body>,
-    ) -> Result<Response<Body>, Box<dyn std::error::Error + Send + Sync>> {
+    async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Body>, BoxError> {
         // Remove any host from the request line, because a proxy at the configured address would follow it.
         let path = request
             .uri()
@@ -197,7 +265,8 @@ impl<'a> Forwarding<'a> {
             .map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse()?;
         remove_hop_headers(request.headers_mut());
-        bridge::add_secret(self.to, bridge::HEADER_OF_CALLS, request.headers_mut());
+        self.to
+            .add_secret(bridge::HEADER_OF_CALLS, request.headers_mut());
         let stream = timeout(
             CONNECT_TIMEOUT,
             self.world.network().connect(&self.to.address),

@@ -12,12 +12,16 @@ pub type Attributes = BTreeMap<String, String>;
 
 /// The setup of a server for tests or development. By default there is none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Setup {
     /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
     pub is_for_tests: bool,
     /// Whether the node belongs to a server for development or tests, which accepts settings that have no effect.
     #[serde(default)]
     pub is_for_development: bool,
+    /// Whether the node runs in the image `zonemq-localstack`.
+    #[serde(default)]
+    pub replaces_localstack: bool,
     /// Whether the node logs requests for queues and topics that do not exist. Dropped messages are logged in either case,
     /// within a rate limit.
     #[serde(skip)]

@@ -14,6 +14,7 @@ use zonemq_world::Address;
 use zonemq_world::faulty::SharedFaultRules;
 
 use super::chaos::Chaos;
+use super::failing_services::{FailingServices, until_routers_know};
 
 /// Ends faults when their time is over, if fault injection is enabled.
 pub(crate) async fn remove_expired(injected: Option<ActiveFaults>) {
@@ -34,6 +35,8 @@ pub struct ActiveFaults {
     recorder: Arc<OnceLock<Recorder>>,
     /// The state of chaos (misbehaving queues), if the node allows it.
     chaos: Option<Arc<Chaos>>,
+    /// Notified at each probe of a router, if the node passes calls on to another emulator.
+    probes: Option<Arc<Notify>>,
 }
 
 #[derive(Debug)]
@@ -56,6 +59,7 @@ impl ActiveFaults {
             changed: Arc::default(),
             recorder: Arc::default(),
             chaos: None,
+            probes: None,
         }
     }
 
@@ -67,6 +71,38 @@ impl ActiveFaults {
             chaos: Some(Arc::default()),
             ..self
         }
+    }
+
+    /// Also allows faults of the services of another emulator.
+    #[must_use]
+    pub fn with_other_services(self) -> Self {
+        ActiveFaults {
+            probes: Some(Arc::default()),
+            ..self
+        }
+    }
+
+    pub(crate) fn failing_services(&self) -> FailingServices {
+        FailingServices::of(self.posted.lock().values().flat_map(|it| &it.effects))
+    }
+
+    /// The same for the response to a probe.
+    pub(crate) fn failing_services_for_router(&self) -> FailingServices {
+        self.probes.iter().for_each(|it| it.notify_waiters());
+        self.failing_services()
+    }
+
+    /// Makes a change. If that concerns a service, it returns when routers apply it too.
+    pub(super) async fn change<T>(&self, change: impl FnOnce() -> T) -> T {
+        let (before, result) = (self.failing_services(), change());
+        if let Some(probes) = self
+            .probes
+            .as_ref()
+            .filter(|_| self.failing_services() != before)
+        {
+            until_routers_know(probes).await;
+        }
+        result
     }
 
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
@@ -122,6 +158,9 @@ impl ActiveFaults {
     /// Activates a fault, and replaces an active one with the same number. Returns its number.
     pub fn post(&self, fault: Fault) -> Result<u64, FaultError> {
         fault.check()?;
+        if self.probes.is_none() && !FailingServices::of(fault.effects.iter()).is_empty() {
+            return Err(FaultError::NoOtherServices);
+        }
         let mut posted = self.posted.lock();
         let number = match fault.number {
             0 => posted.keys().next_back().map_or(1, |last| last + 1),
@@ -273,7 +312,8 @@ impl ActiveFaults {
                 Effect::Link { .. }
                 | Effect::Disk { .. }
                 | Effect::Clients { .. }
-                | Effect::Chaos { .. } => {}
+                | Effect::Chaos { .. }
+                | Effect::Service { .. } => {}
             }
         }
         self.shared_rules.set(rules);

@@ -46,7 +46,7 @@ async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
 
 /// `POST /admin/faults`: activates a fault, and responds with `{"number": ...}`.
 async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
-    match injected.post(fault) {
+    match injected.change(|| injected.post(fault)).await {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
         Err(error @ FaultError::ChaosNotAllowed) => {
             (StatusCode::FORBIDDEN, format!("{error}\n")).into_response()
@@ -75,7 +75,7 @@ async fn renew(
 }
 
 async fn undo(State(injected): State<ActiveFaults>, Path(number): Path<u64>) -> Response {
-    done(number, injected.undo(number))
+    done(number, injected.change(|| injected.undo(number)).await)
 }
 
 fn done(number: u64, is_there: bool) -> Response {
@@ -88,7 +88,7 @@ fn done(number: u64, is_there: bool) -> Response {
 }
 
 async fn heal(State(injected): State<ActiveFaults>) -> StatusCode {
-    injected.heal();
+    injected.change(|| injected.heal()).await;
     StatusCode::NO_CONTENT
 }
 

@@ -155,7 +155,7 @@ impl RequestBodies {
 }
 
 /// Discards the body of a rejected request. A client that sent `Expect: 100-continue` does not send it.
-pub(crate) async fn discard<B>(request: &Request<B>, body: Incoming) {
+pub(crate) async fn discard<B>(request: &Request<B>, body: impl Body<Data = Bytes> + Unpin) {
     if !request.headers().contains_key(EXPECT) {
         drain(body).await;
     }
@@ -163,7 +163,7 @@ pub(crate) async fn discard<B>(request: &Request<B>, body: Incoming) {
 
 /// Reads and discards the rest of a body, within limits. Closing a connection while the client still sends would reset it,
 /// and the client might never see the response.
-async fn drain(mut body: Incoming) {
+async fn drain(mut body: impl Body<Data = Bytes> + Unpin) {
     let dropping = async {
         let mut dropped = 0;
         while dropped < MAX_DRAINED_BYTES

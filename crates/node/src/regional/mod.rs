@@ -5,6 +5,7 @@ pub(crate) mod caller;
 mod cluster_choice;
 pub(crate) mod leases;
 mod monitor;
+mod operations;
 pub(crate) mod probe;
 mod ranking;
 pub(crate) mod router;

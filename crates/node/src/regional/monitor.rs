@@ -24,6 +24,7 @@ use super::cluster_choice::ClusterChoice;
 use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use super::ranking::{Observation, Ranking, Reach};
 use super::upstream::{Probed, Upstream};
+use crate::fault_injection::failing_services::FailingServices;
 use crate::http::client::Connection;
 use crate::http::connection_limit::FREE_CONNECTIONS;
 use crate::tls::certificate::ShownCertificate;
@@ -41,11 +42,14 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 const MAX_MEMBERS: usize = 256;
 
 /// The nodes to which the router currently sends requests.
+#[derive(Default)]
 pub(super) struct Choice {
     /// The nodes that may get requests, the best one first.
     pub(super) nodes: Vec<Arc<Upstream>>,
     /// The reasons why other nodes have failed their probes, for error messages.
     pub(super) problems: String,
+    /// As the best node has last reported them.
+    pub(super) failing_services: FailingServices,
 }
 
 /// The task that keeps a [`Choice`] up to date.
@@ -117,6 +121,9 @@ impl Monitor {
                 .filter_map(|it| Some(nodes.get(*it)?.0.clone())))
             .collect(),
             problems: ranking.problems(),
+            failing_services: (first.and_then(|it| ranking.report_of(it)))
+                .map(|it| it.failing_services.clone())
+                .unwrap_or_default(),
         };
         let has_started = ranking.len() >= nodes.len();
         // Publish the new order before requests are given up below, so that a client which retries at once gets another

@@ -14,7 +14,9 @@ use zonemq_world::{Host, World};
 use super::caller::Routed;
 use super::leases::RouterLeases;
 use crate::encryption::keyring::nonce;
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::client_requests::apply_request_faults;
+use crate::fault_injection::failing_services::FailingServices;
 use crate::http::connection_limit::FREE_CONNECTIONS;
 use crate::http::refusal::Refusal;
 use crate::secrets::certificates::issue_for_router;
@@ -46,6 +48,8 @@ pub(super) struct Report {
     pub(super) cluster: Option<String>,
     /// The node's clock, on which the router dates its grants (see `leases.rs`). Missing in release 0.3.
     pub(super) clock_millis: Option<u64>,
+    #[serde(default, skip_serializing_if = "FailingServices::is_empty")]
+    pub(super) failing_services: FailingServices,
 }
 
 /// The response at [`CERTIFICATE_PATH`]: a certificate with its private key, encrypted once with each cluster key.
@@ -108,6 +112,9 @@ async fn report(
             .cluster_id()
             .map(|id| format!("{} ({id:032x})", node.config.cluster)),
         clock_millis: Some(leases.clock_millis()),
+        failing_services: (node.config.faults.as_ref())
+            .map(ActiveFaults::failing_services_for_router)
+            .unwrap_or_default(),
     };
     ([(FREE_CONNECTIONS, "")], Json(report))
 }

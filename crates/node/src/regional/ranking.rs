@@ -113,6 +113,11 @@ impl Ranking {
         (now >= known.worse_since? + GRACE).then(|| known.reach())
     }
 
+    /// The last report of a node, if it responds.
+    pub(super) fn report_of(&self, node: &Address) -> Option<&Report> {
+        self.0.get(node)?.report()
+    }
+
     /// The cluster's members according to the best node. If that node has no majority, it may have missed a change, so the
     /// nodes that are already known are kept too.
     pub(super) fn members(&self) -> Option<Vec<Address>> {

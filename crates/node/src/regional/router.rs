@@ -29,13 +29,14 @@ use zonemq_world::{Address, AnyWorld, Listener, Random, World};
 
 use super::caller::Caller;
 use super::monitor::{Choice, Monitor, fetch_certificate};
+use super::operations::{is_receive, is_send};
 use super::ranking::Reach;
 use super::traffic::{Pending, Traffic};
 use super::upstream::Upstream;
 use crate::access::authentication::Denied;
 use crate::access::path_permissions::is_own_path;
-use crate::api::forwarding::{Forwarding, is_for_other_service};
-use crate::api::handler::{SENDS, request_id};
+use crate::api::forwarding::{Forwarding, ServiceCall, is_for_other_service};
+use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
 use crate::body_memory::{BodyMemory, SMALL_BYTES};
 use crate::config::{OtherServices, PlainHttp};
@@ -81,7 +82,7 @@ pub struct RouterConfig {
     /// Receives a copy of each SQS and SNS request. When this channel is full, the router stops forwarding.
     pub traffic: Option<mpsc::Sender<Traffic>>,
     /// The other AWS emulator of a cluster for tests, and the host names that the origin check trusts. Requests for that
-    /// emulator bypass the nodes, and with them their faults and limits.
+    /// emulator bypass the nodes, and with them their limits and all faults but `fail-service`.
     pub other_services: Option<(OtherServices, Vec<String>)>,
 }
 
@@ -108,10 +109,7 @@ impl RegionalRouter {
         let listener = listen(&world, config.address).await?;
         let address = listener.local_addr().unwrap_or(config.address);
         let listener = LocalhostListener::of(listener, world.network()).await;
-        let (publish, choice) = watch::channel(Choice {
-            nodes: Vec::new(),
-            problems: String::new(),
-        });
+        let (publish, choice) = watch::channel(Choice::default());
         let keys: Arc<[_]> = config.keys.iter().map(RouterKey::new).collect();
         let monitor = Monitor {
             world: world.clone(),
@@ -214,11 +212,15 @@ impl Forwarder {
                 world: &self.world,
                 origin_check,
                 plain_http: PlainHttp::FromAnywhere,
+                failing: self.choice.borrow().failing_services.clone(),
             };
-            return Box::pin(
-                forwarding.forward(caller.ip().to_canonical(), request.map(Body::new)),
-            )
-            .await;
+            let forwarding = forwarding.forward(caller.ip().to_canonical(), request.map(Body::new));
+            let response = Box::pin(forwarding).await;
+            if let Some((traffic, call)) = self.traffic.as_ref().zip(response.extensions().get()) {
+                let _ =
+                    Box::pin(traffic.send(Traffic::OtherService(ServiceCall::clone(call)))).await;
+            }
+            return response;
         }
         let (head, body) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
@@ -412,38 +414,6 @@ fn is_shutdown_response<B>(response: &Response<B>) -> bool {
             .headers()
             .get(CONNECTION)
             .is_some_and(|it| it == "close")
-}
-
-/// Whether a request names the operation ReceiveMessage, and no other.
-fn is_receive(request: &Request<Bytes>) -> bool {
-    if let Some(target) = request.headers().get("x-amz-target") {
-        return target == "AmazonSQS.ReceiveMessage";
-    } else if request.body().len() as u64 > SMALL_BYTES {
-        return false;
-    }
-    let forms = [
-        request.uri().query().unwrap_or_default().as_bytes(),
-        request.body(),
-    ];
-    let mut actions = forms
-        .into_iter()
-        .flat_map(form_urlencoded::parse)
-        .filter(|(name, _)| name == "Action")
-        .peekable();
-    actions.peek().is_some() && actions.all(|(_, action)| action == "ReceiveMessage")
-}
-
-/// Whether a request names an operation that adds messages. A form is not decoded, since it can have megabytes.
-fn is_send(request: &Request<Bytes>) -> bool {
-    let query = request.uri().query().unwrap_or_default().as_bytes();
-    let operation = match request.headers().get("x-amz-target") {
-        Some(target) => target.as_bytes().strip_prefix(b"AmazonSQS."),
-        None => [query, request.body()]
-            .into_iter()
-            .flat_map(|form| form.split(|byte| *byte == b'&'))
-            .find_map(|parameter| parameter.strip_prefix(b"Action=")),
-    };
-    SENDS.iter().any(|it| Some(it.as_bytes()) == operation)
 }
 
 type Connected = (Arc<Upstream>, Connection);

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use crate::api::forwarding::ServiceCall;
+
 /// An event in the life of a request at the router.
 #[derive(Debug)]
 pub enum Traffic {
@@ -18,6 +20,8 @@ pub enum Traffic {
     },
     /// A request has been answered, or its client has hung up.
     Ended(Box<Exchange>),
+    /// A call of another service has been answered.
+    OtherService(ServiceCall),
 }
 
 /// A request with its response.

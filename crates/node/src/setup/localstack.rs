@@ -13,7 +13,7 @@ use axum::http::{Method, Request, StatusCode};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::Peek;
@@ -60,10 +60,24 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
         )
         .route_layer(from_fn_with_state(api.router.responses.clone(), in_turn))
         .with_state(api.clone())
+        .route("/health", get(health_with_services))
         .route("/_localstack/health", get(services))
         .route("/_localstack/init", get(all_stages))
         .route("/_localstack/init/ready", get(ready_stage))
         .with_state((status.clone(), api.clone()))
+}
+
+/// `GET /health`. In the image that replaces LocalStack, it also lists the services, as LocalStack did before version 3.
+async fn health_with_services(State((status, api)): Contexts) -> Response {
+    let own = health(State(status.clone())).await;
+    if !api.config.setup.replaces_localstack || !own.status().is_success() {
+        return own;
+    }
+    let ((head, own), others) = (own.into_parts(), services(State((status, api))).await);
+    let both = own
+        .into_data_stream()
+        .chain(others.into_body().into_data_stream());
+    Response::from_parts(head, Body::from_stream(both))
 }
 
 /// Maps the path of a health check of the emulators `MiniStack` or floci to the equivalent path of LocalStack.

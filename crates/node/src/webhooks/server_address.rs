@@ -57,7 +57,7 @@ impl Server {
             let ministack = config.other_services.as_ref().filter(|it| it.is_bridge());
             let ministack = ministack.ok_or(AddressError::NoFunctions)?;
             let (address, mut headers) = (ministack.address.clone(), HeaderMap::new());
-            bridge::add_secret(ministack, bridge::HEADER_OF_OWN_PATHS, &mut headers);
+            ministack.add_secret(bridge::HEADER_OF_OWN_PATHS, &mut headers);
             let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
             return Ok(Server {
                 address,

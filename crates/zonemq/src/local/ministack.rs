@@ -8,20 +8,23 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use serde::de::IgnoredAny;
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
-use tokio::process::{Child, ChildStdin, Command};
+use tokio::net::TcpStream;
+use tokio::process::Command;
+use zonemq_world::World;
+use zonemq_world::real::RealWorld;
 
-use super::bridge::Bridge;
 use super::cluster::{ANY_KEY, Cluster, DataFolder};
+use super::launch::{self, Lifetime};
 use super::sdk_environment::in_path;
 use crate::failure::Failure;
-use crate::files::key_file;
+use crate::files::{durable_file, key_file};
 use crate::http;
+use crate::options::other_services::RUN_CODE;
 
 /// The only version with which the bridge works. `packaging/localstack/ministack.txt` pins it too.
 const VERSION: &str = "1.5.33";
@@ -36,6 +39,10 @@ const KEPT_VARIABLES: [&str; 8] = [
     "PYTHONPATH",
     "PYTHONUSERBASE",
 ];
+// The parts of its folder.
+const BRIDGE: &str = "bridge";
+const STATE: &str = "state";
+const TEMPORARY: &str = "tmp";
 
 macro_rules! sources {
     ($($name:literal),*) => {
@@ -59,100 +66,118 @@ const SOURCES: &[(&str, &str)] = sources![
     "stack_topics.py",
     "stacks.py",
     "stand_ins.py",
+    "state.py",
     "tasks.py",
     "views.py"
 ];
 
-/// The process of `MiniStack`. It ends with its functions when this is dropped, or when this process ends in any way,
-/// since that closes its input.
-#[derive(Debug)]
-pub(crate) struct Ministack {
-    process: Child,
-    /// The process group, until it has been killed.
-    group: Option<Pid>,
-    _input: ChildStdin,
+/// All that the start of the process needs.
+pub(crate) struct Launch {
+    home: PathBuf,
+    command: Command,
+    /// Requests wait at this socket while Python starts.
+    listener: TcpListener,
+    settings: String,
+    lifetime: Lifetime,
+    is_on_demand: bool,
 }
 
-impl Ministack {
-    /// Starts it if the cluster's options ask for that, and replaces them by its address.
-    pub(crate) async fn start_for(
+/// Kills the process and its functions when it is dropped.
+struct ProcessGroup(Pid);
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        // An error means that all of its processes have ended.
+        let _ = killpg(self.0, Signal::SIGKILL);
+    }
+}
+
+impl Launch {
+    /// `None` unless the cluster's options ask for `MiniStack`. They are replaced by its address.
+    pub(crate) fn prepare(
         folder: &DataFolder,
         cluster: &mut Cluster,
-    ) -> Result<Option<Ministack>, Failure> {
+        lifetime: Lifetime,
+    ) -> Result<Option<Launch>, Failure> {
         if !cluster.other_services.starts_ministack() {
             return Ok(None);
         }
-        let (python, home) = (python()?, folder.path().join("ministack"));
-        write_sources(&home).with_context(|| format!("{} cannot be written", home.display()))?;
-        // Requests wait at this socket while Python starts.
+        let (mut command, home) = (Command::new(python()?), folder.ministack_folder());
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
         let listener = listener.context("no port is free for MiniStack")?;
         let address = listener.local_addr().context("MiniStack has no port")?;
-        cluster.other_services.other_services = Some(address.to_string());
-        cluster.other_services.other_services_bridged = true;
+        let others = &mut cluster.other_services;
+        others.other_services = Some(address.to_string());
+        others.other_services_bridged = true;
+        let runs_code = !others.other_services_on_demand;
+        // Saved schedules and pipes must go on without a call.
+        others.other_services_on_demand &= !has_state(folder);
         let kept = KEPT_VARIABLES
             .into_iter()
             .filter_map(|name| Some((name, std::env::var_os(name)?)));
-        let spawned = Command::new(&python)
-            .arg(home.join("main.py"))
+        command
+            .arg(home.join(BRIDGE).join("main.py"))
             .env_clear()
             .envs(kept)
             .envs(variables(cluster, &home))
             .stdin(Stdio::piped())
-            .stdout(OwnedFd::from(listener))
-            .process_group(0)
-            .spawn();
-        let mut process =
-            spawned.with_context(|| format!("{} cannot be started", python.display()))?;
-        let mut input = process.stdin.take().context("MiniStack has no input")?;
-        // If the process has ended already, `until_ready` says so.
-        let _ = input.write_all(settings(folder, cluster)?.as_bytes()).await;
-        let group = process.id().and_then(|id| i32::try_from(id).ok());
-        Ok(Some(Ministack {
-            process,
-            group: group.map(Pid::from_raw),
-            _input: input,
+            .process_group(0);
+        if lifetime == Lifetime::Detached {
+            let file = folder.ministack_log();
+            let log = durable_file::open_or_create(
+                fs::OpenOptions::new().write(true).truncate(true),
+                &file,
+            );
+            command.stderr(log.with_context(|| format!("{} cannot be written", file.display()))?);
+        }
+        Ok(Some(Launch {
+            settings: settings(folder, cluster, lifetime, runs_code)?,
+            is_on_demand: cluster.other_services.other_services_on_demand,
+            home,
+            command,
+            listener,
+            lifetime,
         }))
     }
 
-    /// Waits until `MiniStack` answers.
-    pub(crate) async fn until_ready(&mut self, bridge: &Bridge) -> Result<(), Failure> {
-        match bridge.call::<IgnoredAny>("ready", &()).await {
-            Ok(_) => Ok(()),
-            Err(error) if error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => {
-                Err(error.context("MiniStack did not start").into())
-            }
-            // The process has printed the reason.
-            Err(_) if self.ended().await.code() == Some(Failure::USAGE.into()) => {
-                Err(Failure::usage("MiniStack did not start"))
-            }
-            Err(_) => Err(anyhow!("MiniStack did not start. {}", how_to_install()).into()),
+    /// Runs the process until it ends. Unless it is detached, it also ends with this future, or when this process ends in any
+    /// way, since that closes its input.
+    pub(crate) async fn run(mut self) -> anyhow::Result<ExitStatus> {
+        if self.is_on_demand {
+            // Socket activation: the connection of the first call makes the socket readable, and waits until MiniStack
+            // accepts it. Only the streams of tokio can wait for that without accepting.
+            self.listener.set_nonblocking(true)?;
+            let socket = OwnedFd::from(self.listener.try_clone()?);
+            TcpStream::from_std(socket.into())?.readable().await?;
         }
-    }
-
-    /// Waits until the process ends by itself, and ends its functions.
-    pub(crate) async fn ended(&mut self) -> ExitStatus {
-        let status = self.process.wait().await.unwrap_or_default();
-        self.kill();
-        status
-    }
-
-    fn kill(&mut self) {
-        if let Some(group) = self.group.take() {
-            // An error means that all of its processes have ended.
-            let _ = killpg(group, Signal::SIGKILL);
-        }
+        let home = self.home.display();
+        write_sources(&self.home).with_context(|| format!("{home} cannot be written"))?;
+        let process = self.command.stdout(OwnedFd::from(self.listener)).spawn();
+        // It has a copy of the socket, at which calls would wait for ever after the end of the process.
+        drop(self.command);
+        let mut process = process.context("its Python cannot be started")?;
+        let group = process.id().and_then(|id| i32::try_from(id).ok());
+        let _group = group
+            .filter(|_| self.lifetime == Lifetime::FollowsUp)
+            .map(|it| ProcessGroup(Pid::from_raw(it)));
+        let mut input = process.stdin.take().context("it has no input")?;
+        // If the process has ended already, its status says so.
+        let _ = input.write_all(self.settings.as_bytes()).await;
+        Ok(process.wait().await?)
     }
 }
 
-impl Drop for Ministack {
-    fn drop(&mut self) {
-        // At once, because its folder is removed next.
-        self.kill();
-    }
+/// Stops the process of a cluster that keeps its data, if there is one. It saves its state first.
+pub(crate) async fn stop(folder: &DataFolder) -> anyhow::Result<()> {
+    launch::stop_holder(&folder.ministack_lock()).await
 }
 
-fn how_to_install() -> String {
+/// Whether an earlier start has saved anything.
+pub(crate) fn has_state(folder: &DataFolder) -> bool {
+    folder.ministack_folder().join(STATE).exists()
+}
+
+pub(crate) fn how_to_install() -> String {
     format!(
         "Install it into an environment of its own, because it pins botocore: `pipx install --force \
          'ministack[full]=={VERSION}'`, or `uv tool install 'ministack[full]=={VERSION}'`"
@@ -185,16 +210,21 @@ fn interpreter_of(program: &Path) -> Option<PathBuf> {
     named.or_else(|| Some(program.with_file_name("python3")).filter(|it| it.exists()))
 }
 
-fn write_sources(folder: &Path) -> std::io::Result<()> {
-    fs::create_dir_all(folder)?;
+/// Also removes what an earlier process has left, apart from its state.
+fn write_sources(home: &Path) -> std::io::Result<()> {
+    for folder in [BRIDGE, TEMPORARY].map(|it| home.join(it)) {
+        durable_file::ignore_missing(fs::remove_dir_all(&folder))?;
+        RealWorld::new().disk().create_folder(&folder)?;
+    }
     SOURCES
         .iter()
-        .try_for_each(|(name, text)| fs::write(folder.join(name), text))
+        .try_for_each(|(name, text)| fs::write(home.join(BRIDGE).join(name), text))
 }
 
 /// The environment of `MiniStack`, which its functions inherit.
 fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
-    let (service, address) = (&cluster.service, cluster.first_address());
+    let service = &cluster.service;
+    let address = cluster.regional.unwrap_or(cluster.first_address());
     let nowhere = home.join("none").display().to_string();
     let texts = [
         (
@@ -205,6 +235,7 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         ("MINISTACK_REGION", service.region.clone()),
         // It writes this port into URLs, and does not listen on it.
         ("GATEWAY_PORT", address.port().to_string()),
+        ("S3_PERSIST", u8::from(!cluster.temporary).to_string()),
         ("BIND_HOST", "127.0.0.1".to_owned()),
         ("IOT_MTLS_ENABLED", "0".to_owned()),
         ("SFTP_ENABLED", "0".to_owned()),
@@ -219,9 +250,9 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         ("AWS_EC2_METADATA_DISABLED", "true".to_owned()),
     ];
     let folders = [
-        ("TMPDIR", home.to_owned()),
-        ("S3_DATA_DIR", home.join("s3")),
-        ("STATE_DIR", home.join("state")),
+        ("TMPDIR", home.join(TEMPORARY)),
+        ("S3_DATA_DIR", home.join(STATE).join("s3")),
+        ("STATE_DIR", home.join(STATE)),
     ];
     let texts = texts.into_iter().map(|(name, it)| (name, it.into()));
     texts
@@ -230,7 +261,12 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
 }
 
 /// The line that the bridge reads first. A command line would show its secrets to other users, and variables to functions.
-fn settings(folder: &DataFolder, cluster: &Cluster) -> Result<String, Failure> {
+fn settings(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    lifetime: Lifetime,
+    runs_code: bool,
+) -> Result<String, Failure> {
     let key = cluster.credentials(folder)?.map(|it| it.key);
     let nodes = cluster.nodes.iter().map(|it| http::url(it.api, ""));
     let settings = json!({
@@ -240,6 +276,10 @@ fn settings(folder: &DataFolder, cluster: &Cluster) -> Result<String, Failure> {
         "nodes": nodes.collect::<Vec<_>>(),
         "regional": cluster.regional.map(|it| http::url(it, "")),
         "key": key.as_ref().map(|it| [&it.id, it.secret.expose()]),
+        "withheld": if runs_code { &[][..] } else { &RUN_CODE },
+        "lock": folder.ministack_lock(),
+        "is_detached": lifetime == Lifetime::Detached,
+        "state": (!cluster.temporary).then(|| folder.ministack_folder().join(STATE)),
     });
     Ok(format!("{settings}\n"))
 }

@@ -99,7 +99,18 @@ pub(crate) async fn start(
         .arg("--lock")
         .arg(folder.router_lock())
         .args(cluster.nodes.iter().map(|it| format!("--node={}", it.api)))
-        .args(cluster.service.tls.map(|_| "--tls=auto"));
+        .args(cluster.service.tls.map(|_| "--tls=auto"))
+        .args(cluster.other_services.words());
+    if cluster.other_services.other_services.is_some() {
+        // For the origin check of the calls that it passes on itself.
+        command.args(
+            cluster
+                .service
+                .host_names
+                .iter()
+                .map(|it| format!("--host-name={it}")),
+        );
+    }
     let mut child = command.spawn().context("the router cannot be started")?;
     let started = tokio::select! {
         started = until_it_serves(address) => started,

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
-use crate::local::{launch, router, stopped_nodes};
+use crate::local::{launch, ministack, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::options::DataArgs;
 use crate::terminal::output::{print_error, print_line};
@@ -32,6 +32,8 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
         }
     }
     detached::stop(&folder).await?;
+    // After the triggers, which call it, and before the nodes, which take its last events.
+    ministack::stop(&folder).await?;
     stopped_nodes::forget(&folder)?;
     let killed = launch::stop(&folder, &cluster.nodes).await?;
     router::stop(&folder).await?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use serde::Serialize;
 use zonemq_admin::diagnosis::{GroupState, NextStep};
 use zonemq_admin::prediction::names;
 
@@ -30,6 +31,17 @@ pub(crate) struct StatusArgs {
     pub(crate) json: bool,
 }
 
+const MINISTACK_RUNS: &str = "MiniStack serves the other services.";
+const MINISTACK_HAS_ENDED: &str = "MiniStack has ended, so calls of other services fail: `zonemq down` and `zonemq up` start it again.";
+
+#[derive(Serialize)]
+struct StatusOutput<'s> {
+    #[serde(flatten)]
+    status: &'s ClusterStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ministack: Option<&'static str>,
+}
+
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     let (local, data_option) = (
         DataFolder::named_by(&args.cluster),
@@ -48,8 +60,13 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     status.add_largest_queues(&view).await;
     status.add_spread_names(&view).await;
     status.add_names_of_troubled_spread_queues(&view).await;
+    let ministack = local.as_ref().and_then(is_ministack_running);
     if args.json {
-        print_line!("{}", serde_json::to_string_pretty(&status)?);
+        let output = StatusOutput {
+            status: &status,
+            ministack: ministack.map(|is_running| if is_running { "running" } else { "ended" }),
+        };
+        print_line!("{}", serde_json::to_string_pretty(&output)?);
     } else {
         styled_text(&format!("{}\n\n", table(&status)));
         if !status.queue_groups.is_empty() {
@@ -76,11 +93,33 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         let webhooks = status
             .paused_webhooks
             .map(|count| paused_webhooks(count, &same_cluster));
-        for sentence in webhooks.into_iter().chain(regional).chain(remarks(&status)) {
+        let ministack = ministack.map(|is_running| {
+            if is_running {
+                MINISTACK_RUNS
+            } else {
+                MINISTACK_HAS_ENDED
+            }
+            .to_owned()
+        });
+        for sentence in webhooks
+            .into_iter()
+            .chain(regional)
+            .chain(ministack)
+            .chain(remarks(&status))
+        {
             print_line!("{}", for_terminal(&sentence));
         }
     }
     Ok(())
+}
+
+/// `None` unless the nodes of a local cluster run, and `MiniStack` should too.
+fn is_ministack_running((folder, cluster): &(DataFolder, Cluster)) -> Option<bool> {
+    let others = &cluster.other_services;
+    let is_expected = others.other_services_bridged
+        && !others.other_services_on_demand
+        && !folder.living(&cluster.nodes).ok()?.is_empty();
+    is_expected.then_some(folder.ministack_pid().ok()?.is_some())
 }
 
 /// The nodes of a local cluster that a fault has stopped, and whose folders still exist.

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use zonemq_faults::chaos::Behaviour;
 use zonemq_node::Setup;
 
-use self::other_services::OtherServices;
+use self::other_services::{OtherServices, until_emulator_responds};
 pub(crate) use self::restore::RestoreArgs;
 use self::supervision::{supervise, wait_until_ready};
 use crate::client::operator::local_client;
@@ -27,21 +27,20 @@ use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, ShapeArgs};
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
-use crate::local::{parent_process, ports, router, stopped_nodes};
+use crate::local::{ministack, parent_process, ports, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::operate::{ca, ignored_input};
-use crate::options::other_services::{OtherServicesArgs, hidden};
+use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs, Switch};
 use crate::setup::init_scripts::ScriptRunner;
-use crate::setup::{SetupArgs, SetupPlan, WaitingNodes};
+use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, persistence};
 use crate::terminal::confirmation::name_cluster;
 use crate::terminal::output::{hold_errors, print_error, print_line, release_errors};
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
-#[command(mut_args(hidden))]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
@@ -98,6 +97,14 @@ impl UpArgs {
         self.temporary && !self.audience.is_of_tests()
     }
 
+    fn lifetime(&self) -> Lifetime {
+        if self.detach {
+            Lifetime::Detached
+        } else {
+            Lifetime::FollowsUp
+        }
+    }
+
     fn audience(&self) -> Audience {
         if self.listen {
             Audience::Network
@@ -132,19 +139,21 @@ pub(crate) fn hold_warnings_for_json(matches: &ArgMatches) {
     }
 }
 
-/// Refuses options that do not fit together, and names input that has no effect.
-fn check_input(args: &UpArgs) -> Result<(), Failure> {
-    if args.other_services.other_services.is_some() && !args.temporary {
-        return Err(Failure::usage(
-            "only `zonemq with` and `zonemq test` pass requests on to other services",
-        ));
-    }
-    args.other_services.check(args.shape.port)?;
+/// Reads the files of the options, and names input that has no effect. A server for tests keeps its data if a setting of
+/// another emulator asks for that.
+fn read_input(args: &mut UpArgs) -> Result<SetupPlan, Failure> {
     // `with` names them itself, once for all its clusters.
     if !args.is_internal() {
         ignored_input::of_local_cluster();
     }
-    Ok(())
+    let plan = SetupPlan::read(&args.setup)?;
+    if args.audience.is_of_tests()
+        && let Some(folder) = persistence::folder(plan.storage())?
+    {
+        print_error!("queues and messages are kept in {}", folder.display());
+        (args.data.data, args.temporary) = (folder, false);
+    }
+    Ok(plan)
 }
 
 /// Returns when the process that has started this one is gone, if that stops the cluster.
@@ -158,8 +167,7 @@ async fn until_orphaned(args: &UpArgs) {
 
 pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
-    check_input(&args)?;
-    let plan = SetupPlan::read(&args.setup)?;
+    let plan = read_input(&mut args)?;
     // Removed when this function returns, whatever it returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
     let path = temporary.as_ref().map_or(&*args.data.data, TempDir::path);
@@ -176,17 +184,13 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     stopped_nodes::forget(&folder)?;
     folder.save(&cluster)?;
     folder.make_key()?;
-    let mut others = OtherServices::start(&folder, &mut cluster).await?;
-    let setup = plan.for_nodes(args.temporary);
+    let lifetime = args.lifetime();
+    let mut others = OtherServices::start(&folder, &mut cluster, lifetime)?;
+    let setup = plan.for_nodes(args.temporary || args.audience.is_of_tests());
     folder.save_setup(&setup)?;
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut orphaned = pin!(until_orphaned(&args));
-    let lifetime = if args.detach {
-        Lifetime::Detached
-    } else {
-        Lifetime::FollowsUp
-    };
     let shows_hints = args
         .service
         .hints
@@ -204,12 +208,17 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         if cluster.service.tls.is_some() {
             ca::save(&folder, &cluster).await?;
         }
-        others.until_ready(&folder, &cluster).await?;
-        set_up(&folder, &cluster, &plan, setup).await?;
+        // Before the init scripts, whose functions call the regional address.
         if let Some(address) = cluster.regional
             && let Err(error) = router::start(&folder, &cluster, address, lifetime).await
         {
             print_error!("there is no regional address, so use those of the nodes: {error:#}");
+        }
+        others.until_ready(&cluster).await?;
+        set_up(&folder, &cluster, &plan, setup).await?;
+        if args.is_internal() || args.detach {
+            // From now on, `with` calls the functions at the address of its command, or a process of their own does.
+            others.stop_triggers().await;
         }
         if let Some(behaviour) = args.chaos {
             chaos::switch_on(&folder, &cluster, behaviour).await?;
@@ -217,24 +226,20 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         functions::start(&args, &plan.functions(), &folder, &cluster).await
     };
     let ready = tokio::select! {
-        ready = starting => ready,
-        () = stop.received() => return Ok(children.give_up(&folder, &cluster).await?),
-        () = &mut orphaned => return Ok(children.give_up(&folder, &cluster).await?),
+        ready = starting => ready.map(Some),
+        () = stop.received() => Ok(None),
+        () = &mut orphaned => Ok(None),
     };
-    if ready.is_err() {
+    let Ok(Some(triggers)) = ready else {
+        others.stop().await?;
         children.give_up(&folder, &cluster).await?;
-        if let Some(temporary) = temporary {
+        if let Some(temporary) = temporary.filter(|_| ready.is_err()) {
             keep_logs(&folder, &cluster).context("the temporary folder was not removed")?;
             // The error message contains its path.
             let _ = temporary.keep();
         }
         return ready.map(drop);
-    }
-    let triggers = ready?;
-    if args.is_internal() {
-        // `with` calls the functions itself, at the address of its command.
-        others.stop_triggers().await;
-    }
+    };
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // Programs expect a single line.
     let announce = |news: &str| {
@@ -255,7 +260,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     if let Some(triggers) = triggers {
         triggers.stop_soon().await;
     }
-    others.stop_triggers().await;
+    others.stop().await?;
     stop_all(&folder, &cluster).await.and(result)
 }
 
@@ -299,6 +304,9 @@ async fn set_up(
         addresses: cluster.nodes.iter().map(|node| node.api).collect(),
     };
     plan.apply_file(&nodes).await?;
+    if plan.has_scripts() {
+        until_emulator_responds(cluster).await?;
+    }
     let runner = || ScriptRunner::new(folder, cluster);
     let progress = plan.run_scripts(&nodes, runner).await?;
     // A node that is restarted has nothing to wait for.
@@ -357,6 +365,7 @@ async fn prepare_cluster(
     }
     // They are left if all nodes were killed.
     detached::stop(folder).await?;
+    ministack::stop(folder).await?;
     router::stop(folder).await?;
     let (audience, mut service) = (args.audience(), args.service());
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
@@ -370,6 +379,10 @@ async fn prepare_cluster(
         _ => Cluster::plan(&args.shape, &service)?,
     };
     router::check_port(&cluster, args.regional_port)?;
+    let last = existing.as_ref().filter(|_| !audience.is_of_tests());
+    let other_services =
+        (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
+    other_services.check(Some(cluster.first_address().port()))?;
     // Only now, so that a wrong option deletes nothing.
     if let Some(old) = existing.filter(|_| args.fresh) {
         name_cluster(&old.name, format_args!("in {}", folder.path().display()));
@@ -395,11 +408,11 @@ async fn prepare_cluster(
         temporary: args.temporary,
         follows_up: !args.detach,
         kms_keys: kms_keys.context("the file of --kms-keys has no valid path")?,
-        other_services: args.other_services.clone(),
+        other_services,
         ..cluster
     };
     ports::are_free(&cluster).await?;
-    if !args.temporary {
+    if !args.temporary && !audience.is_of_tests() {
         let (address, warning) = router::choose_address(&cluster, args.regional_port).await?;
         cluster.regional = Some(address);
         warning.inspect(|warning| print_error!("{warning}"));

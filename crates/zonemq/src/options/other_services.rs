@@ -1,7 +1,8 @@
-//! Options with which a server for tests shares its address with another emulator of AWS.
+//! Options with which a local cluster shares its address with another emulator of AWS.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::sync::Arc;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -16,13 +17,29 @@ use crate::failure::Failure;
 const MAX_WARNINGS: usize = 100;
 /// The value of `--other-services` with which zonemq starts the emulator itself.
 pub(crate) const MINISTACK: &str = "ministack";
+/// The value with which there is no other emulator, whatever the cluster remembers or the image would start.
+const NONE: &str = "none";
+/// `MiniStack` runs code for the services whose names begin like this, as plain processes.
+pub(crate) const RUN_CODE: [&str; 6] = [
+    "appsync",
+    "cloudcontrol",
+    "cloudformation",
+    "cloudfront",
+    "glue",
+    "lambda",
+];
 
-/// The options of `with` and `test`.
+/// The options of `up`, `with` and `test`.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_field_names, reason = "they name the options")]
+#[expect(
+    clippy::struct_field_names,
+    clippy::struct_excessive_bools,
+    reason = "they are the options"
+)]
 pub(crate) struct OtherServicesArgs {
     /// Pass requests for other AWS services, such as S3, to the emulator at this address: `http://127.0.0.1:5000`. With
-    /// `ministack`, zonemq starts that emulator, and its stacks, events and functions use zonemq's queues and topics
+    /// `ministack`, zonemq starts that emulator, and its stacks, events and functions use zonemq's queues and topics. `up`
+    /// remembers the value until the next one, which can be `none`
     #[arg(long, value_name = "URL", value_parser = emulator)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) other_services: Option<String>,
@@ -38,6 +55,10 @@ pub(crate) struct OtherServicesArgs {
     #[arg(long, hide = true)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) other_services_bridged: bool,
+    /// `MiniStack` starts at the first call, and offers all services that run no code
+    #[arg(long, hide = true)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) other_services_on_demand: bool,
     /// The services that `MiniStack` offers, or none for all.
     #[arg(skip)]
     #[serde(skip)]
@@ -49,7 +70,7 @@ pub(crate) struct OtherServicesArgs {
 }
 
 fn emulator(text: &str) -> Result<String, String> {
-    if text == MINISTACK {
+    if [MINISTACK, NONE].contains(&text) {
         return Ok(text.to_owned());
     }
     address(text).map_err(|expected| format!("{expected}, or {MINISTACK}"))
@@ -72,16 +93,31 @@ impl OtherServicesArgs {
         self.other_services.as_deref() == Some(MINISTACK)
     }
 
+    /// These options without the value `none`. If they name no emulator, that of the cluster's last start is taken, but
+    /// never who may call it.
+    pub(crate) fn or_remembered(self, last: Option<&OtherServicesArgs>) -> OtherServicesArgs {
+        let remembered = last.and_then(|it| {
+            // The address of MiniStack was only for that start.
+            let bridged = it.other_services_bridged.then(|| MINISTACK.to_owned());
+            bridged.or_else(|| it.other_services.clone())
+        });
+        OtherServicesArgs {
+            other_services: self.other_services.or(remembered).filter(|it| it != NONE),
+            ..self
+        }
+    }
+
     /// The same options for a command that this one starts.
     pub(crate) fn words(&self) -> Vec<OsString> {
         let address = self.other_services.iter().map(|it| match it.as_str() {
-            MINISTACK => format!("--other-services={it}"),
+            MINISTACK | NONE => format!("--other-services={it}"),
             _ => format!("--other-services=http://{it}"),
         });
         let switches = [
             (self.other_services_from_anywhere, "from-anywhere"),
             (self.other_services_from_private, "from-private"),
             (self.other_services_bridged, "bridged"),
+            (self.other_services_on_demand, "on-demand"),
         ];
         let switches = switches.into_iter().filter(|(is_on, _)| *is_on);
         let switches = switches.map(|(_, name)| format!("--other-services-{name}"));
@@ -138,6 +174,7 @@ impl OtherServicesArgs {
             bridge_secret: key
                 .filter(|_| self.other_services_bridged)
                 .map(ClusterKey::bridge_secret),
+            awaits_first_call: Arc::new(self.other_services_on_demand.into()),
             is_only_for_sts: self.other_services.is_none(),
             warnings,
         })
@@ -159,7 +196,7 @@ impl OtherServicesArgs {
     }
 }
 
-/// The same, hidden, for the commands that `with` and `test` start.
+/// The same, hidden, for the commands that run nodes and routers.
 pub(crate) fn hidden(option: clap::Arg) -> clap::Arg {
     let is_ours = option.get_id().as_str().starts_with("other_services");
     if is_ours { option.hide(true) } else { option }

@@ -88,7 +88,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     check_zones(&args)?;
     if args.other_services.other_services.is_some() && args.setup.is_none() {
         return Err(Failure::usage(
-            "only `zonemq with` and `zonemq test` pass requests on to other services",
+            "only `zonemq up`, `zonemq with` and `zonemq test` pass requests on to other services",
         ));
     }
     let keys = peer_keys::read_all(&args)?;
@@ -359,6 +359,9 @@ fn active_faults(
     let mut active_faults = ActiveFaults::new(args.id, book);
     if args.allow_chaos {
         active_faults = active_faults.allowing_chaos();
+    }
+    if args.other_services.other_services.is_some() {
+        active_faults = active_faults.with_other_services();
     }
     let active = args.active_faults.as_deref().unwrap_or("[]");
     let active: Vec<Fault> = serde_json::from_str(active).map_err(|error| {

@@ -18,10 +18,13 @@ use crate::files::{key_file, lock};
 use crate::local::open_files;
 use crate::local::parent_process::{parent_ended, removed};
 use crate::options::Tls;
+use crate::options::other_services::{OtherServicesArgs, hidden};
+use crate::terminal::output;
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
 #[command(
+    mut_args(hidden),
     after_help = "It talks to the nodes over plain HTTP, so run it on their machine or in their private network."
 )]
 pub(crate) struct RouterArgs {
@@ -70,6 +73,8 @@ pub(crate) struct RouterArgs {
     /// Stop when no process holds the lock of this file
     #[arg(long, hide = true, value_name = "FILE")]
     stop_with: Option<PathBuf>,
+    #[command(flatten)]
+    other_services: OtherServicesArgs,
 }
 
 pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
@@ -83,6 +88,10 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let _held = args.lock.as_deref().map(hold).transpose()?;
+    let other_services = args
+        .other_services
+        .for_server(keys.first(), output::error_text);
+    let other_services = other_services.map(|to| (to, args.host_names.clone()));
     let config = RouterConfig {
         address: args.listen,
         nodes: args.nodes,
@@ -91,7 +100,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         tls: args.tls.is_some(),
         open_files: open_files::raise_limit()?,
         traffic: None,
-        other_services: None,
+        other_services,
     };
     let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
     let router = router.map_err(Failure::usage)?;

@@ -114,15 +114,6 @@ pub(crate) fn warn_of_unread_file(mounted: &SetupArgs) {
     }
 }
 
-/// Says what holds `instead`, if LocalStack's variable asks to keep the data.
-pub(crate) fn warn_of_persistence(instead: &str) {
-    for name in ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"] {
-        if std::env::var(name).is_ok_and(|it| it == "1" || it.eq_ignore_ascii_case("true")) {
-            print_error!("warning: {name} is ignored: {instead}");
-        }
-    }
-}
-
 /// The refusal of init scripts.
 pub(crate) fn cannot_run(scripts: &Path) -> Failure {
     Failure::Usage(format!(

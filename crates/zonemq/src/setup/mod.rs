@@ -10,6 +10,7 @@
 pub(crate) mod image;
 pub(crate) mod init_scripts;
 pub(crate) mod other_emulators;
+pub(crate) mod persistence;
 pub(crate) mod queue_file;
 pub(crate) mod services;
 
@@ -71,6 +72,15 @@ impl SetupPlan {
         file.map(|it| it.functions().clone()).unwrap_or_default()
     }
 
+    /// The setting of the file that asks to keep messages, with its line.
+    pub(crate) fn storage(&self) -> Option<&str> {
+        self.file.as_ref()?.storage()
+    }
+
+    pub(crate) fn has_scripts(&self) -> bool {
+        !self.scripts.is_empty()
+    }
+
     /// Takes region and account from the file, unless the user has `given` them, or there is `stored` data with them.
     pub(crate) fn choose_names(
         &self,
@@ -128,6 +138,7 @@ impl SetupPlan {
         Setup {
             is_for_tests: is_for_tests || is_of_elasticmq || !self.scripts.is_empty(),
             is_for_development: true,
+            replaces_localstack: image::replaces_localstack(),
             progress: match file {
                 Some(_) => self.progress(SetupStage::File),
                 None => self.progress_after_file(),

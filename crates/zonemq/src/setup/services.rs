@@ -1,20 +1,13 @@
 //! LocalStack's variable `SERVICES`: in the image `zonemq-localstack`, it starts `MiniStack` with the services that it names.
+//! Without the variable, all services are there, as in LocalStack.
 
 use crate::local::ministack;
-use crate::options::other_services::{MINISTACK, OtherServicesArgs};
+use crate::options::other_services::{MINISTACK, OtherServicesArgs, RUN_CODE};
 use crate::terminal::output::print_error;
 
 /// zonemq has these. `MiniStack` offers them too, for text messages, mobile push and the rest of STS.
 const OWN: [&str; 3] = ["sqs", "sns", "sts"];
-/// `MiniStack` runs code for the services whose names begin like this, as plain processes.
-const RUN_CODE: [&str; 6] = [
-    "appsync",
-    "cloudcontrol",
-    "cloudformation",
-    "cloudfront",
-    "glue",
-    "lambda",
-];
+const SEPARATORS: [char; 6] = [',', ' ', '\t', '\n', '"', '\''];
 
 /// The options, with what the variable adds to them. An explicit `--other-services` wins.
 pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
@@ -22,6 +15,15 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
     let (offered, refused) = choose(&variable, given.other_services_from_anywhere);
     if given.other_services.is_some() {
         return given;
+    }
+    if variable.trim_matches(SEPARATORS).is_empty() && ministack::python().is_ok() {
+        return OtherServicesArgs {
+            other_services: Some(MINISTACK.to_owned()),
+            other_services_from_private: true,
+            // Users of queues alone should not pay for its start.
+            other_services_on_demand: !given.other_services_from_anywhere,
+            ..given
+        };
     }
     if !refused.is_empty() {
         print_error!(
@@ -47,17 +49,22 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
         "MiniStack serves {} of SERVICES at the same port, for {callers}",
         offered.join(", ")
     );
+    let streams = offered
+        .iter()
+        .any(|it| it == "dynamodb")
+        .then_some("dynamodbstreams");
+    let implied = OWN.into_iter().chain(streams).map(str::to_owned);
     OtherServicesArgs {
         other_services: Some(MINISTACK.to_owned()),
         other_services_from_private: true,
-        other_service_names: offered.into_iter().chain(OWN.map(str::to_owned)).collect(),
+        other_service_names: offered.into_iter().chain(implied).collect(),
         ..given
     }
 }
 
 /// The other services of a list that are offered, and those that are refused. Old lists have a port behind a name.
 fn choose(list: &str, may_run_code: bool) -> (Vec<String>, Vec<String>) {
-    let words = list.split([',', ' ', '\t', '\n', '"', '\'']);
+    let words = list.split(SEPARATORS);
     let names = words.filter_map(|it| Some(it.split(':').next()?.to_ascii_lowercase()));
     let others = names.filter(|it| !it.is_empty() && !OWN.contains(&it.as_str()));
     others.partition(|name| may_run_code || !RUN_CODE.iter().any(|it| name.starts_with(it)))

@@ -150,10 +150,6 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     }
     image::warn_of_unread_file(mounted);
     other_emulators::warn_of_ignored(address.port(), &args.service, None);
-    image::warn_of_persistence(&format!(
-        "this server always keeps its data in {}, so mount a volume there",
-        args.data.display()
-    ));
     mark_as_test_data(&file, &args)?;
     args.setup = Some(plan.for_nodes(true));
     let reset = if is_open {

@@ -72,9 +72,6 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
             "--other-services-from-anywhere needs --listen, without which no other machine can connect",
         ));
     }
-    image::warn_of_persistence(
-        "`zonemq test` keeps nothing. `zonemq up` does, and so does the image `zonemq` without a command",
-    );
     let setup = image::with_mounted_files(args.setup)?;
     if image::is_in_any_image() {
         other_emulators::warn_of_ignored(args.port, &service, setup.init_scripts.as_deref());

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use zonemq_scenario::Kind;
+
 use super::ledger::{Failures, Fates, Ledger, MAX_REQUESTS, is_send};
 use super::leftovers::QueueCount;
 use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
@@ -21,7 +23,7 @@ pub(super) struct Account<'a> {
 impl Account<'_> {
     pub(super) fn lines(&self) -> Vec<String> {
         let (ledger, executed) = (self.ledger, &self.faults.executed);
-        if ledger.spans.is_empty() {
+        if ledger.is_empty() {
             let why =
                 "the command made no request. It must take its endpoint from AWS_ENDPOINT_URL_SQS";
             return vec![format!("Nothing was tested: {why}.")];
@@ -63,6 +65,9 @@ impl Account<'_> {
                 "  Receives on which the command hung up, as it timed out or stopped: {count}"
             ));
         }
+        lines.extend(ledger.service_calls.iter().map(|(service, (calls, hit))| {
+            format!("Calls of {service}: {calls}. Hit by fail-service: {hit}.")
+        }));
         lines.push(format!(
             "Messages delivered: {}. Delivered twice or more: {}. Stored twice by a repeated send: {}.",
             ledger.deliveries().count(),
@@ -77,7 +82,7 @@ impl Account<'_> {
     /// Why the run says nothing about the command, or about the scenario's faults.
     pub(super) fn why_untested(&self) -> Option<String> {
         let missed = self.faults.not_reached();
-        if self.ledger.spans.is_empty() {
+        if self.ledger.is_empty() {
             Some("the command made no request".to_owned())
         } else if self.faults.scenario.has_faults() && self.met(&self.faults.executed) == 0 {
             Some("no request met a fault".to_owned())
@@ -97,22 +102,37 @@ impl Account<'_> {
             "It is unclear whether the command repeated what failed: give each message a body of its own."
         } else if !ledger.failures.is_empty() {
             "The command repeated each failed request until it succeeded."
+        } else if !ledger.hit_at.is_empty() {
+            "Only calls of other services got a server error."
         } else {
             "No request got a server error."
         }
     }
 
-    /// The number of requests that were open while any of these faults was active.
+    /// The number of requests that were open while any of these faults of the cluster was active, and of the calls that
+    /// those of services have hit.
     fn met(&self, steps: &[ExecutedStep]) -> usize {
-        let injected = steps.iter().filter(|step| step.done.is_ok());
         let healed = self.faults.scenario.run.seconds;
         let end =
             |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
-        let times: Vec<_> = injected.map(|step| (step.planned_at, end(step))).collect();
-        let meets = |(began, ended): &&(Duration, Duration)| {
-            times.iter().any(|(from, to)| from <= ended && began <= to)
+        let meets = |is_of_service: bool, began: Duration, ended: Duration| {
+            let mut injected = steps
+                .iter()
+                .filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
+            injected.any(|it| it.planned_at <= ended && began <= end(it))
         };
-        self.ledger.spans.iter().filter(meets).count()
+        let requests = self
+            .ledger
+            .spans
+            .iter()
+            .filter(|(began, ended)| meets(false, *began, *ended));
+        requests.count()
+            + self
+                .ledger
+                .hit_at
+                .iter()
+                .filter(|at| meets(true, **at, **at))
+                .count()
     }
 
     fn left_behind(&self) -> String {

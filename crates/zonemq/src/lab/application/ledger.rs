@@ -54,6 +54,10 @@ pub(super) struct Ledger {
     pub(super) refused: usize,
     /// Receives that the client did not wait for: it has timed out, or stopped.
     pub(super) abandoned_receives: usize,
+    /// For each service that the scenario lets fail: the number of its calls, and of those that were hit.
+    pub(super) service_calls: BTreeMap<String, (usize, usize)>,
+    /// When calls were hit.
+    pub(super) hit_at: Vec<Duration>,
     calls: BTreeMap<u64, Calls>,
     /// By queue, body and message id: the number of deliveries.
     deliveries: BTreeMap<(u64, u64), BTreeMap<u64, u32>>,
@@ -120,6 +124,20 @@ impl Ledger {
                 }
             }
         }
+    }
+
+    /// Notes a call of another service, which ended at this time of the scenario.
+    pub(super) fn note_service_call(&mut self, service: String, has_failed: bool, at: Duration) {
+        let (calls, hit) = self.service_calls.entry(service).or_default();
+        (*calls, *hit) = (*calls + 1, *hit + usize::from(has_failed));
+        if has_failed && self.hit_at.len() < MAX_REQUESTS {
+            self.hit_at.push(at);
+        }
+    }
+
+    /// Whether the command has made no request.
+    pub(super) fn is_empty(&self) -> bool {
+        self.spans.is_empty() && self.service_calls.is_empty()
     }
 
     fn note_deliveries(&mut self, request: &Request<Bytes>, response: &[u8]) {

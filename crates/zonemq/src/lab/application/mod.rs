@@ -15,9 +15,10 @@ use ::http::HeaderValue;
 use ::http::header::USER_AGENT;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
-use zonemq_node::Traffic;
+use zonemq_faults::FaultError;
 use zonemq_node::bridge::AGENT_OF_SETTINGS;
-use zonemq_scenario::{Load, Scenario};
+use zonemq_node::{ServiceCall, Traffic};
+use zonemq_scenario::{Kind, Links, Load, Scenario, Target};
 use zonemq_trigger::USER_AGENT as TRIGGER;
 use zonemq_workload::{Recorder, Stopwatch, check_expectations};
 
@@ -41,7 +42,7 @@ const WAITING_REQUESTS: usize = 256;
 /// Returns the exit code of the command if that has failed, and otherwise that of the expectations.
 pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let name = args.scenario.as_deref().unwrap_or_default();
-    let scenario = scenario(name)?;
+    let scenario = scenario(name, args.has_other_services())?;
     let outputs = args.report.iter().chain(&args.json);
     for output in outputs.clone() {
         report_file::check_output(output, [name])?;
@@ -64,7 +65,7 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
 }
 
 /// Reads a scenario, without its clients.
-fn scenario(name: &str) -> Result<Scenario, Failure> {
+fn scenario(name: &str, has_other_services: bool) -> Result<Scenario, Failure> {
     let (_, mut scenario) = run::load(name)?;
     for setting in scenario.ignored_settings() {
         print_error!("warning: {name}: {setting}");
@@ -85,12 +86,32 @@ fn scenario(name: &str) -> Result<Scenario, Failure> {
         )));
     }
     check_expectations(&scenario).map_err(Failure::usage)?;
-    run::check_possible(&scenario, Engine::Real).map_err(|failure| {
+    scenario.check_times().map_err(Failure::usage)?;
+    let mut of_cluster = scenario.clone();
+    for fault in of_cluster
+        .fault
+        .extract_if(.., |it| it.kind == Kind::FailService)
+    {
+        check_service(&fault.target, has_other_services).map_err(Failure::Usage)?;
+    }
+    run::check_possible(&of_cluster, Engine::Real).map_err(|failure| {
         Failure::Usage(format!(
             "{failure}. A command needs real processes: `zonemq run` lists the scenarios for them"
         ))
     })?;
     Ok(scenario)
+}
+
+fn check_service(target: &Links, has_other_services: bool) -> Result<(), String> {
+    let Links::Of(Target::Service(service)) = target else {
+        return Err(format!(
+            "the target of fail-service is a service, such as dynamodb, and not {target}"
+        ));
+    };
+    zonemq_faults::check_service(service, 1.0).map_err(|why| why.to_string())?;
+    has_other_services
+        .then_some(())
+        .ok_or_else(|| FaultError::NoOtherServices.to_string())
 }
 
 /// Whether a request is one of `MiniStack` for a stack or an alarm. Its events are requests of the application.
@@ -117,6 +138,18 @@ async fn play(
     let nodes = &test_cluster.cluster.nodes;
     let observer = is_measured.then(|| Observer::begin(&test_cluster.folder, nodes, &recorder));
     let mut note = |traffic: Traffic| match traffic {
+        Traffic::OtherService(ServiceCall {
+            service,
+            has_failed,
+        }) => {
+            // Calls of other services are mostly those of a deployment, which should not use up the scenario.
+            let target = Links::Of(Target::Service(service.clone()));
+            if scenario.fault.iter().any(|it| it.target == target) {
+                let origin = (*first_request.borrow()).unwrap_or_else(Instant::now);
+                first_request.send_if_modified(|first| first.replace(origin).is_none());
+                ledger.note_service_call(service, has_failed, origin.elapsed());
+            }
+        }
         // Triggers poll from the start, whatever the command does.
         Traffic::Began { user_agent } => {
             let is_first =

@@ -112,6 +112,15 @@ pub(crate) enum Injection {
         /// Name of a queue or topic [default: all]
         name: Option<String>,
     },
+    /// Let calls of a service behind --other-services fail, as if it were unavailable
+    FailService {
+        /// For example `dynamodb` or `s3`. An uncommon one is `service:NAME`, with its name in signatures
+        #[arg(value_parser = service)]
+        service: String,
+        /// Share of the calls that fail
+        #[arg(long, value_parser = share, default_value = "100%")]
+        share: f64,
+    },
     /// Pause the process with SIGSTOP; its connections stay open
     Pause {
         /// Nodes, for example `n2`, `leader` or `zone:a`
@@ -274,6 +283,13 @@ fn lasts(text: &str) -> Result<DurationArg, String> {
         return Err("faults last at most 24h".to_owned());
     }
     Ok(time)
+}
+
+fn service(text: &str) -> Result<String, &'static str> {
+    match text.parse() {
+        Ok(Target::Service(name)) => Ok(name),
+        _ => Err("expected a service such as dynamodb, or service:NAME"),
+    }
 }
 
 fn share(text: &str) -> Result<f64, String> {

@@ -27,7 +27,6 @@ use zonemq_admin::prediction::describe_regional;
 use zonemq_admin::prediction::names;
 use zonemq_admin::prediction::predict;
 use zonemq_faults::Fault;
-use zonemq_faults::chaos::Behaviour;
 use zonemq_scenario::{Cut, Members};
 
 use self::args::{ChangeFlags, InjectArgs};
@@ -65,20 +64,25 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
             mut fault,
             mut options,
         }) => {
-            let mut chaos = None;
-            if let Injection::Chaos { behaviour, name } = &mut fault {
-                // `--queue` names the target here, and not a group.
-                *name = name.take().or(options.group.queue.take());
-                // The cluster itself does not change, so there is nothing to watch.
-                options.flags.no_watch = true;
-                chaos = Some(*behaviour);
-            }
+            let expected = match &mut fault {
+                Injection::Chaos { behaviour, name } => {
+                    // `--queue` names the target here, and not a group.
+                    *name = name.take().or(options.group.queue.take());
+                    Some(behaviour.description())
+                }
+                Injection::FailService { .. } => {
+                    Some("These calls get a server error, which SDKs retry")
+                }
+                _ => None,
+            };
+            // The cluster itself does not change then, so there is nothing to watch.
+            options.flags.no_watch |= expected.is_some();
             let plan = |members: &Members| plan(&fault, members);
             change(
                 plan,
                 options.group.queue,
                 options.lasts,
-                chaos,
+                expected,
                 &options.flags,
             )
             .await
@@ -189,12 +193,12 @@ async fn planned(
     Ok((before, plan))
 }
 
-/// Predicts the effect, injects the fault, and watches what happens.
+/// Predicts the effect, injects the fault, and watches what happens. `expected` replaces the prediction.
 async fn change(
     plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
     queue: Option<String>,
     lasts: Option<DurationArg>,
-    chaos: Option<Behaviour>,
+    expected: Option<&str>,
     flags: &ChangeFlags,
 ) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
@@ -218,8 +222,8 @@ async fn change(
     prediction
         .says
         .extend(describe_groups(&after, restarted, &groups, before.group));
-    if let Some(behaviour) = chaos {
-        prediction.says = vec![format!("{}.", behaviour.description())];
+    if let Some(sentence) = expected {
+        prediction.says = vec![format!("{sentence}.")];
     }
     if !flags.json {
         print_expected(&plan.description, &prediction);

@@ -71,7 +71,7 @@ impl Action {
         let passages = effects.iter_mut().flat_map(|effect| match effect {
             Effect::Link { rule, .. } => vec![&mut rule.passage],
             Effect::Clients { rule, .. } => vec![&mut rule.requests, &mut rule.answers],
-            Effect::Disk { .. } | Effect::Chaos { .. } => Vec::new(),
+            Effect::Disk { .. } | Effect::Chaos { .. } | Effect::Service { .. } => Vec::new(),
         });
         for passage in passages.filter(|it| **it == Passage::Held) {
             *passage = Passage::Swallowed;
@@ -91,7 +91,7 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
     match *effect {
         Effect::Link { from, to, .. } => vec![from, to],
         Effect::Disk { node, .. } | Effect::Clients { node, .. } => vec![node],
-        Effect::Chaos { .. } => Vec::new(),
+        Effect::Chaos { .. } | Effect::Service { .. } => Vec::new(),
     }
 }
 
@@ -162,6 +162,16 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
         Injection::LoseResponses { target } => {
             on_clients("lose-responses", target, Passage::Open, Passage::Swallowed)
         }
+        Injection::FailService { service, share } => Ok(Plan {
+            description: format!(
+                "fail-service {service}, {}% of the calls",
+                (share * 1e4).round() / 100.0
+            ),
+            action: Action::Inject(vec![Effect::Service {
+                service: service.clone(),
+                share: *share,
+            }]),
+        }),
         Injection::Chaos { behaviour, name } => {
             let (description, effects) = chaos::fault(*behaviour, name.as_deref());
             Ok(Plan {

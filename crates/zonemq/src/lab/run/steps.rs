@@ -105,6 +105,13 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
         links: Links::OneWay(from, to),
     };
     match kind {
+        Kind::FailService => match target {
+            Target::Service(service) => vec![Injection::FailService {
+                service,
+                share: amount,
+            }],
+            _ => Vec::new(),
+        },
         Kind::Kill => vec![Injection::Kill { target }],
         Kind::Pause => vec![Injection::Pause { target }],
         Kind::Isolate => vec![Injection::Isolate { target: links }],
@@ -192,6 +199,7 @@ fn resolve_random(target: &Target, members: &[Member], rng: &mut impl RandomSour
         | Target::Majority
         | Target::All
         | Target::Zone(_)
+        | Target::Service(_)
         | Target::LeaderZone => target.clone(),
     }
 }

@@ -94,7 +94,7 @@ impl DataFolder {
         };
         // Deletes only files that zonemq created.
         let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
-        for folder in of_nodes.chain([self.script_tools()]) {
+        for folder in of_nodes.chain([self.script_tools(), self.ministack_folder()]) {
             if folder.exists() {
                 fs::remove_dir_all(&folder)
                     .with_context(|| format!("{} cannot be removed", folder.display()))?;
@@ -112,6 +112,8 @@ impl DataFolder {
             self.functions_file(),
             self.functions_lock(),
             self.functions_log(),
+            self.ministack_lock(),
+            self.ministack_log(),
         ];
         for file in beside_them {
             if file.exists() {
@@ -194,6 +196,24 @@ impl DataFolder {
 
     pub(crate) fn functions_log(&self) -> PathBuf {
         self.path.join("functions.log")
+    }
+
+    /// The process of `MiniStack`, if it is running.
+    pub(crate) fn ministack_pid(&self) -> anyhow::Result<Option<Pid>> {
+        holder(&self.ministack_lock())
+    }
+
+    /// The folder with the bridge, and with the state of `MiniStack`.
+    pub(crate) fn ministack_folder(&self) -> PathBuf {
+        self.path.join("ministack")
+    }
+
+    pub(crate) fn ministack_lock(&self) -> PathBuf {
+        self.path.join("ministack.pid")
+    }
+
+    pub(crate) fn ministack_log(&self) -> PathBuf {
+        self.path.join("ministack.log")
     }
 
     /// The process of a node, if it is running.

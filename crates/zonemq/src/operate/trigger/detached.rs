@@ -1,10 +1,12 @@
-//! The process that calls the functions of a queue file after `zonemq up --detach` has returned.
+//! The process that calls the functions of a queue file and of `MiniStack` after `zonemq up --detach` has returned.
 
 use anyhow::Context;
 
+use super::mappings::Mappings;
 use super::running::{Triggers, local_connection};
 use crate::failure::Failure;
 use crate::files::{durable_file, lock};
+use crate::local::bridge::Bridge;
 use crate::local::cluster::DataFolder;
 use crate::local::launch;
 use crate::local::parent_process::removed;
@@ -40,7 +42,7 @@ pub(crate) async fn stop(folder: &DataFolder) -> anyhow::Result<()> {
 pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
     let (folder, cluster) = DataFolder::existing(&args.data)?;
     let functions = durable_file::read_json(&folder.functions_file(), "is not valid")?;
-    let functions: Functions = functions.context("the cluster has no functions")?;
+    let functions: Functions = functions.unwrap_or_default();
     let connection = local_connection(&folder, &cluster, None)?;
     let triggers = Triggers::check(functions.mappings(), &connection).await?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
@@ -48,8 +50,9 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
     let held = lock::take(&file).with_context(|| format!("{} cannot be locked", file.display()))?;
     let _held = held.context("another process calls the functions")?;
     let running = triggers.start();
+    let mappings = Mappings::follow(Bridge::of(&folder, &cluster)?, &connection, false);
     tokio::select! {
-        () = stop.received() => drop(running.stop_soon().await),
+        () = stop.received() => drop(tokio::join!(running.stop_soon(), mappings.stop_soon())),
         () = removed(Some(&file)) => {}
     }
     Ok(())

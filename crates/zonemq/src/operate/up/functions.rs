@@ -20,28 +20,31 @@ pub(super) async fn start(
     cluster: &Cluster,
 ) -> Result<Option<Running>, Failure> {
     let file = folder.functions_file();
-    if functions.is_empty() || args.is_internal() {
-        if std::fs::remove_file(&file).is_ok() && args.setup.queues.is_none() {
-            print_error!(
-                "warning: the functions of the last start are not called: add --queues with their file"
-            );
-        }
+    if args.is_internal() {
         return Ok(None);
+    } else if !functions.is_empty() {
+        durable_file::write(
+            RealWorld::new().disk(),
+            &file,
+            &serde_json::to_string(functions)?,
+        )?;
+    } else if std::fs::remove_file(&file).is_ok() && args.setup.queues.is_none() {
+        print_error!(
+            "warning: the functions of the last start are not called: add --queues with their file"
+        );
     }
-    durable_file::write(
-        RealWorld::new().disk(),
-        &file,
-        &serde_json::to_string(functions)?,
-    )?;
     let connection = local_connection(folder, cluster, None)?;
     let triggers = Triggers::check(functions.mappings(), &connection).await?;
     if !args.detach {
         return Ok(Some(triggers.start()));
     }
+    let mut logs = folder.functions_log().display().to_string();
+    if cluster.other_services.other_services_bridged {
+        logs = format!("{logs} and {}", folder.ministack_log().display());
+    } else if functions.is_empty() {
+        return Ok(None);
+    }
     detached::start(folder).await?;
-    print_error!(
-        "failed calls of functions are reported in {}",
-        folder.functions_log().display()
-    );
+    print_error!("failed calls of functions are reported in {logs}");
     Ok(None)
 }

@@ -1,56 +1,137 @@
-//! `MiniStack` and the triggers of its functions, while `up` runs.
+//! The other emulator while `up` runs: `MiniStack` with the triggers of its functions, or one at a URL.
 
-use anyhow::anyhow;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use ::http::StatusCode;
+use anyhow::{Context, anyhow};
+use serde::de::IgnoredAny;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
+use crate::http::{self, Client};
 use crate::local::bridge::Bridge;
 use crate::local::cluster::{Cluster, DataFolder};
-use crate::local::ministack::Ministack;
+use crate::local::launch::Lifetime;
+use crate::local::ministack::{self, Launch};
 use crate::operate::trigger::mappings::Mappings;
 use crate::operate::trigger::running::local_connection;
-use crate::terminal::output::print_error;
+use crate::terminal::output::{error_text, print_error};
+
+/// A container of another emulator can take minutes to start.
+const EMULATOR_TIMEOUT: Duration = Duration::from_mins(10);
+const REPORT_WAIT_AFTER: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const QUEUES_ALONE: &str =
+    "`--other-services none` starts the queues alone, and keeps MiniStack's state";
 
 /// Does nothing for a cluster without `MiniStack`.
 pub(super) struct OtherServices {
-    ministack: Option<Ministack>,
+    folder: DataFolder,
+    lifetime: Lifetime,
+    is_temporary: bool,
+    /// Has one task, until the process has ended.
+    process: JoinSet<anyhow::Result<ExitStatus>>,
     mappings: Option<Mappings>,
 }
 
 impl OtherServices {
     /// Starts `MiniStack` before the nodes, which need its address.
-    pub(super) async fn start(
+    pub(super) fn start(
         folder: &DataFolder,
         cluster: &mut Cluster,
+        lifetime: Lifetime,
     ) -> Result<OtherServices, Failure> {
-        Ok(OtherServices {
-            ministack: Ministack::start_for(folder, cluster).await?,
+        let mut others = OtherServices {
+            folder: folder.clone(),
+            lifetime,
+            is_temporary: cluster.temporary,
+            process: JoinSet::new(),
             mappings: None,
-        })
+        };
+        match Launch::prepare(folder, cluster, lifetime).map_err(|why| others.with_way_out(why))? {
+            Some(launch) => drop(others.process.spawn(launch.run())),
+            None if ministack::has_state(folder) => {
+                print_error!(
+                    "MiniStack does not run, and its state is kept for `--other-services ministack`"
+                );
+            }
+            None => {}
+        }
+        Ok(others)
+    }
+
+    /// The queues of a cluster that keeps its data never depend on `MiniStack`.
+    fn with_way_out(&self, failure: Failure) -> Failure {
+        match failure {
+            _ if self.is_temporary => failure,
+            Failure::Usage(why) => Failure::Usage(format!("{why}. {QUEUES_ALONE}")),
+            other => anyhow!("{other}. {QUEUES_ALONE}").into(),
+        }
     }
 
     /// Waits until `MiniStack` answers, and starts the triggers, for which init scripts may wait.
-    pub(super) async fn until_ready(
-        &mut self,
-        folder: &DataFolder,
-        cluster: &Cluster,
-    ) -> Result<(), Failure> {
-        if let Some((ministack, bridge)) = self.ministack.as_mut().zip(Bridge::of(folder, cluster)?)
-        {
-            ministack.until_ready(&bridge).await?;
-            let connection = local_connection(folder, cluster, None)?;
-            self.mappings = Some(Mappings::follow(Some(bridge), &connection, false));
+    pub(super) async fn until_ready(&mut self, cluster: &Cluster) -> Result<(), Failure> {
+        let bridge = Bridge::of(&self.folder, cluster)?;
+        let Some(bridge) = bridge.filter(|_| !cluster.other_services.other_services_on_demand)
+        else {
+            return Ok(());
+        };
+        let failure = match bridge.call::<IgnoredAny>("ready", &()).await {
+            Ok(_) => {
+                let connection = local_connection(&self.folder, cluster, None)?;
+                self.mappings = Some(Mappings::follow(Some(bridge), &connection, false));
+                return Ok(());
+            }
+            Err(error) if error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => {
+                error.context("MiniStack did not start").into()
+            }
+            Err(_) => self.start_failure().await,
+        };
+        Err(self.with_way_out(failure))
+    }
+
+    async fn start_failure(&mut self) -> Failure {
+        let ended = self.ended().await;
+        if self.lifetime == Lifetime::Detached {
+            // The process has printed the reason there.
+            error_text(&std::fs::read_to_string(self.folder.ministack_log()).unwrap_or_default());
         }
-        Ok(())
+        match ended {
+            Ok(status) if status.code() == Some(Failure::USAGE.into()) => {
+                Failure::usage("MiniStack did not start")
+            }
+            Ok(status) => anyhow!(
+                "MiniStack did not start ({status}). {}",
+                ministack::how_to_install()
+            )
+            .into(),
+            Err(error) => error.context("MiniStack did not start").into(),
+        }
+    }
+
+    /// Never returns without a process.
+    async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
+        match self.process.join_next().await {
+            Some(ended) => ended.context("cannot wait for MiniStack")?,
+            None => std::future::pending().await,
+        }
     }
 
     /// Returns if `MiniStack` ends, and the cluster must stop for that. `with` stops its command first, and then the cluster.
     pub(super) async fn failed(&mut self, cluster: &Cluster) -> Failure {
-        if let Some(ministack) = &mut self.ministack {
-            let failure = anyhow!("MiniStack has ended ({})", ministack.ended().await);
-            if cluster.audience.is_of_tests() {
-                return failure.into();
-            }
+        let how = self
+            .ended()
+            .await
+            .map_or_else(|error| format!("{error:#}"), |it| it.to_string());
+        let failure = anyhow!("MiniStack has ended ({how})");
+        if cluster.audience.is_of_tests() {
+            return failure.into();
+        } else if cluster.temporary {
             print_error!("{failure}");
+        } else {
+            print_error!("{failure}. The queues go on, and the next `zonemq up` starts it again");
         }
         std::future::pending().await
     }
@@ -60,4 +141,50 @@ impl OtherServices {
             mappings.stop_soon().await;
         }
     }
+
+    /// Call this before the nodes stop, which take the last events.
+    pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
+        self.stop_triggers().await;
+        if !self.is_temporary {
+            ministack::stop(&self.folder).await?;
+        }
+        self.process.shutdown().await;
+        Ok(())
+    }
+}
+
+/// Waits until the emulator at a URL responds, so that init scripts can call it.
+pub(super) async fn until_emulator_responds(cluster: &Cluster) -> Result<(), Failure> {
+    let others = &cluster.other_services;
+    let Some(address) = others
+        .other_services
+        .as_ref()
+        .filter(|_| !others.other_services_bridged)
+    else {
+        return Ok(());
+    };
+    let client = Client::default().with_timeout(REPORT_WAIT_AFTER);
+    let (url, began, mut is_reported) = (
+        http::url(address, "/_localstack/health"),
+        Instant::now(),
+        false,
+    );
+    // An emulator without this path answers with a client error, or takes it for a bucket.
+    while !client
+        .get(&url)
+        .await
+        .is_ok_and(|it| it.status != StatusCode::SERVICE_UNAVAILABLE)
+    {
+        if began.elapsed() > EMULATOR_TIMEOUT {
+            return Err(anyhow!(
+                "the emulator at {address} does not respond, so the init scripts cannot run"
+            )
+            .into());
+        } else if began.elapsed() > REPORT_WAIT_AFTER && !std::mem::replace(&mut is_reported, true)
+        {
+            print_error!("the init scripts wait for the emulator at {address}");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
 }

@@ -40,6 +40,8 @@ pub(super) struct ElasticMq {
     pub(super) account: Option<String>,
     /// The template of `auto-create-queues`, if that is enabled.
     pub(super) auto_create: Option<Queue>,
+    /// The setting that asks to keep queues or messages, with its file and line.
+    pub(super) storage: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]

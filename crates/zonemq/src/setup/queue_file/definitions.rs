@@ -16,6 +16,10 @@ impl QueueFile {
         &self.contents.functions
     }
 
+    pub(crate) fn storage(&self) -> Option<&str> {
+        self.contents.elasticmq.as_ref()?.storage.as_deref()
+    }
+
     /// The region and the account, if the file names them.
     pub(crate) fn region_and_account(&self) -> [Option<&String>; 2] {
         let settings = self.contents.elasticmq.as_ref();

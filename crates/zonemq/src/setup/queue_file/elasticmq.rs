@@ -1,4 +1,5 @@
 //! Reads the configuration file of `ElasticMQ`. Whatever SQS cannot do is left out or adjusted, with a warning.
+//! If that would change where messages go, it is an error.
 
 mod queue;
 mod server;
@@ -47,6 +48,7 @@ pub(super) fn read(
     }
     let mut template = section(&mut document, AUTO_CREATE, template, &mut warnings);
     let mut elasticmq = section(&mut document, AWS, region_and_account, &mut warnings);
+    elasticmq.storage = server::storage(&mut document).map(|it| it.to_string());
     server::warn_of_unused(&mut document, &[QUEUES, AWS, AUTO_CREATE], &mut warnings);
 
     let full_names: BTreeMap<String, String> = definitions
@@ -60,11 +62,11 @@ pub(super) fn read(
             warnings.push(definition.note(&format!("it is not created, because {why}")));
             continue;
         }
-        definition.connect_dead_letters(Some(&name), &full_names, &mut warnings);
+        definition.connect_dead_letters(Some(&name), &full_names)?;
         queues.insert(name.clone(), definition.into_queue(&name, &mut warnings));
     }
     if let Some(template) = &mut template {
-        template.connect_dead_letters(None, &full_names, &mut warnings);
+        template.connect_dead_letters(None, &full_names)?;
     }
     elasticmq.auto_create = template.map(|template| template.into_template(&mut warnings));
     warnings.sort();

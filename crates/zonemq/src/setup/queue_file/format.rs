@@ -28,6 +28,8 @@ pub(super) fn read(path: &Path) -> Result<Contents, Failure> {
 pub(crate) struct CheckedFile {
     pub(crate) path: PathBuf,
     pub(crate) functions: Functions,
+    /// The setting that asks to keep messages, with its line.
+    pub(crate) storage: Option<String>,
     /// Holds the copy of a pipe, which can be read only once.
     _copy: Option<TempDir>,
 }
@@ -36,11 +38,16 @@ impl CheckedFile {
     /// Fails as [`read`] does. The other process prints the warnings.
     pub(crate) fn of(path: &Path) -> Result<CheckedFile, Failure> {
         let bytes = bytes(path)?;
-        let functions = parse(path, &bytes).map_err(Failure::Usage)?.functions;
+        let contents = parse(path, &bytes).map_err(Failure::Usage)?;
+        let (functions, storage) = (
+            contents.functions,
+            contents.elasticmq.and_then(|it| it.storage),
+        );
         if path.is_file() && !PER_PROCESS_PATHS.iter().any(|own| path.starts_with(own)) {
             return Ok(CheckedFile {
                 path: path.to_owned(),
                 functions,
+                storage,
                 _copy: None,
             });
         }
@@ -50,6 +57,7 @@ impl CheckedFile {
         Ok(CheckedFile {
             path: copy,
             functions,
+            storage,
             _copy: Some(folder),
         })
     }

@@ -23,8 +23,8 @@ use crate::operate::ignored_input;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::public_url;
 use crate::options::{Switch, Tls, queue_groups, zone};
-use crate::setup::SetupArgs;
 use crate::setup::queue_file::CheckedFile;
+use crate::setup::{SetupArgs, persistence};
 use crate::terminal::output::print_error;
 
 const ABOUT_THE_COMMAND: &str = "\
@@ -96,6 +96,14 @@ pub(crate) struct WithArgs {
 }
 
 impl WithArgs {
+    fn other_services(&self) -> OtherServicesArgs {
+        self.other_services.clone().or_remembered(None)
+    }
+
+    pub(crate) fn has_other_services(&self) -> bool {
+        self.other_services().other_services.is_some()
+    }
+
     /// The variable cannot name a free port, so it is then meant for another cluster, to which SDKs would follow it.
     fn public_url(&self) -> Option<String> {
         let of_variable = || surroundings::public_url().filter(|_| self.port > Some(0));
@@ -114,6 +122,10 @@ impl WithArgs {
         let queues = self.setup.queues.as_deref().map(CheckedFile::of);
         let queues = queues.transpose()?;
         if let Some(queues) = &queues {
+            queues
+                .storage
+                .as_deref()
+                .map_or(Ok(()), |it| Err(persistence::refusal(it)))?;
             up.extend(["--queues".into(), queues.path.clone().into()]);
         }
         if let Some(scripts) = &self.setup.init_scripts {
@@ -133,7 +145,7 @@ impl WithArgs {
         }
         let emulator = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
         up.extend(
-            self.other_services
+            self.other_services()
                 .with_sts_at(&emulator, self.port)
                 .words(),
         );
@@ -157,7 +169,7 @@ impl WithArgs {
                 "ZONEMQ_PUBLIC_URL is ignored, because the cluster has a free port: add --port, or use --public-url"
             );
         }
-        if let Some(emulator) = &self.other_services.other_services {
+        if let Some(emulator) = &self.other_services().other_services {
             surroundings::warn_of_third_servers(emulator, self.port);
         }
         surroundings::warn(self.port, self.region.is_some());

@@ -38,7 +38,12 @@ fn done(kind: Kind, target: &str, amount: f64) -> Vec<Step> {
 fn every_fault_kind_for_real_processes_maps_to_a_command() {
     for kind in Kind::ALL {
         let (least, most) = kind.amounts();
-        let steps = done(kind, "leader", least.midpoint(most));
+        let target = if kind == Kind::FailService {
+            "s3"
+        } else {
+            "leader"
+        };
+        let steps = done(kind, target, least.midpoint(most));
         let is_for_nodes = kind.runs_on_processes() && !kind.hits_workers();
         assert_eq!(steps.is_empty(), !is_for_nodes, "{kind}");
     }

@@ -174,8 +174,8 @@ impl Definition {
                 && let target = value.text(key)?
                 && !target.is_empty()
             {
-                let what = format!("{key} = \"{target}\" is ignored, because {why}");
-                warnings.push(definition.note_at(&value.location, &what));
+                let what = format!("{key} = \"{target}\" cannot be obeyed, because {why}");
+                return Err(definition.note_at(&value.location, &what));
             }
         }
         if let Some(tags) = settings.remove("tags") {
@@ -327,11 +327,10 @@ impl Definition {
         &mut self,
         own_name: Option<&str>,
         full_names: &BTreeMap<String, String>,
-        warnings: &mut Vec<Note>,
-    ) {
+    ) -> Result<(), Note> {
         let (Some(letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters)
         else {
-            return;
+            return Ok(());
         };
         let target = full_names.get(&letters.queue).unwrap_or(&letters.queue);
         let why = if !is_queue_name(target) {
@@ -343,10 +342,10 @@ impl Definition {
                 queue: target.clone(),
                 after: letters.after,
             });
-            return;
+            return Ok(());
         };
-        let what = format!("the dead-letter queue \"{target}\" is not used, because {why}");
-        warnings.push(self.note_at(location, &what));
+        let what = format!("the dead-letter queue \"{target}\" cannot be used, because {why}");
+        Err(self.note_at(location, &what))
     }
 
     pub(super) fn into_queue(self, name: &str, warnings: &mut Vec<Note>) -> Queue {

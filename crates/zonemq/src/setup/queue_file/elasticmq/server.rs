@@ -29,9 +29,14 @@ const EITHER: &[&str] = &["true", "yes", "on", "false", "no", "off"];
 const THIS_MACHINE: &[&str] = &["*", "localhost", "127.0.0.1", "0.0.0.0"];
 const QUEUE_URL_NOTE: &str =
     "queue URLs begin with the address in each request, or with --public-url";
-const NO_QUEUE_FILE: &str = "no queues are read from its file or written to it";
-const NO_DATABASE: &str =
-    "no database is read or written. `zonemq up` keeps messages in its data folder";
+const OWN_FILES: &str = "zonemq keeps queues and messages in files of its own";
+/// The sections whose key `enabled` asks to keep queues or messages.
+const STORAGES: [&str; 4] = [
+    "messages-storage",
+    "message-persistence",
+    "queues-storage",
+    "persisted-queues-storage",
+];
 
 const SETTINGS: [Setting; 16] = [
     setting("generate-node-address", EITHER, QUEUE_URL_NOTE),
@@ -56,13 +61,35 @@ const SETTINGS: [Setting; 16] = [
         OFF,
         "the console is at /console on the port for SQS",
     ),
-    setting("queues-storage.enabled", OFF, NO_QUEUE_FILE),
-    setting("persisted-queues-storage.enabled", OFF, NO_QUEUE_FILE),
-    setting("messages-storage.enabled", OFF, NO_DATABASE),
-    setting("message-persistence.enabled", OFF, NO_DATABASE),
-    setting("storage.type", &["in-memory"], NO_DATABASE),
+    setting("queues-storage.enabled", EITHER, OWN_FILES),
+    setting("persisted-queues-storage.enabled", EITHER, OWN_FILES),
+    setting("messages-storage.enabled", EITHER, OWN_FILES),
+    setting("message-persistence.enabled", EITHER, OWN_FILES),
+    setting("storage.type", &["in-memory", "database"], OWN_FILES),
     setting("elasticmq.debug", OFF, "ZONEMQ_LOG sets the log level"),
 ];
+
+/// The first setting that asks to keep queues or messages.
+pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
+    let switches = STORAGES.map(|section| (section, "enabled", ON));
+    let mut all = switches
+        .into_iter()
+        .chain([("storage", "type", &["database"][..])]);
+    all.find_map(|(section, key, asking)| {
+        let Ok(settings) = document.get(section) else {
+            // It may refer to a property of Java. Whether it is enabled is then unknown, and no message may be lost.
+            let (_, location) = document
+                .keys()
+                .into_iter()
+                .find(|(name, _)| name == section)?;
+            return Some(location.note(section));
+        };
+        let value = settings?.object(section).ok()?.remove(key)?;
+        let text = value.text(key).ok()?;
+        let is_asking = asking.iter().any(|it| it.eq_ignore_ascii_case(text));
+        is_asking.then(|| value.location.note(format!("{section}.{key} = {text}")))
+    })
+}
 
 /// Adds a warning for each setting outside of the sections that are `used`.
 pub(super) fn warn_of_unused(document: &mut Document<'_>, used: &[&str], warnings: &mut Vec<Note>) {

@@ -93,8 +93,6 @@ fn elasticmq_settings_that_sqs_rejects_are_adjusted_with_a_warning() {
             "fractions are cut off",
         ),
         ("delay = 30", "a DelaySeconds=0", "in milliseconds"),
-        ("copyTo = audit", "a", "copyTo = \"audit\" is ignored"),
-        ("move-to = b", "a", "move-to = \"b\" is ignored"),
         ("contentBasedDeduplication = true", "a", "only FIFO queues"),
         (
             "tags { a = \"x,y\", b = z }",
@@ -122,21 +120,54 @@ fn elasticmq_settings_that_sqs_rejects_are_adjusted_with_a_warning() {
             "a b*1",
             "SQS allows 1 to 1000",
         ),
-        (
-            "fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }",
-            "a.fifo FifoQueue=true",
-            "\"b\" is not used, because only one of the two is a FIFO queue",
-        ),
-        (
-            "deadLettersQueue { name = \"\", maxReceiveCount = 1 }",
-            "a",
-            "no such name",
-        ),
     ] {
         let (queue, warnings) = queue_with(settings);
         assert_eq!(queue, expected, "{settings}");
         assert!(warnings.contains(warning), "{settings}: {warnings}");
         assert_eq!(warnings.lines().count(), 1, "{warnings}");
+    }
+}
+
+#[test]
+fn settings_that_would_send_messages_elsewhere_are_refused_with_their_line() {
+    for (settings, why) in [
+        ("copyTo = audit", "copyTo = \"audit\" cannot be obeyed"),
+        ("move-to = b", "move-to = \"b\" cannot be obeyed"),
+        (
+            "fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }",
+            "only one of the two is a FIFO queue",
+        ),
+        (
+            "deadLettersQueue { name = \"\", maxReceiveCount = 1 }",
+            "no such name",
+        ),
+    ] {
+        let error = parsed(&format!("\nqueues.a {{ {settings} }}")).expect_err(settings);
+        assert!(
+            error.starts_with("e.conf, line 2: ") && error.contains(why),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn enabled_storage_is_found_with_its_line_and_without_a_warning() {
+    for (text, found) in [
+        (
+            "messages-storage { enabled = on, uri = x }",
+            Some("messages-storage.enabled = on"),
+        ),
+        (
+            "queues-storage.enabled = true",
+            Some("queues-storage.enabled = true"),
+        ),
+        ("storage.type = database", Some("storage.type = database")),
+        ("messages-storage.enabled = false", None),
+    ] {
+        let contents = parsed(text).expect(text);
+        assert_eq!(contents.warnings, [""; 0]);
+        let storage = contents.elasticmq.and_then(|it| it.storage);
+        assert_eq!(storage, found.map(|it| format!("e.conf, line 1: {it}")));
     }
 }
 
@@ -192,7 +223,6 @@ fn unsupported_elasticmq_server_settings_cause_a_warning() {
             "rest-stats { enabled = true, bind-port = 9325 }",
             "/console",
         ),
-        ("messages-storage.enabled = true", "no database"),
         (
             "queues-storage.path = ${user.home}",
             "queues-storage is ignored",

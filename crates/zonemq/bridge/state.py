@@ -1,0 +1,166 @@
+"""Saves MiniStack's state in the folder of a cluster that keeps its data, and loads it.
+
+MiniStack itself saves only at an orderly end, into a file for each service, and starts empty if one
+is damaged. Here, all services share one file, which is replaced atomically a few seconds after a
+change. As in the background save of Redis, a forked child writes it, so that the state is that of
+one moment, and calls need not wait. Objects and the code of functions have files of their own.
+"""
+
+import asyncio
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import warnings
+from collections.abc import Awaitable, Callable
+from typing import Any, NoReturn
+
+from ministack.core import persistence
+
+from client import Json
+from lines import Lines
+from patches import Patches, imported_service
+from stacks import STACKS
+
+PAUSE_SECONDS = 3
+# A child can inherit a lock that another thread has held, and would wait for it for ever.
+CHILD_TIMEOUT_SECONDS = 60
+# Exit codes of the child.
+WRITTEN, FAILED, UNCHANGED = 0, 1, 3
+# The functions that change the state without a call.
+CHANGES = {
+    STACKS: "_add_event",
+    "services.cloudwatch": "_record_history",
+    "services.eventbridge": "_invoke_target",
+    "services.lambda_svc": "_execute_function_dispatch",
+    "services.stepfunctions": "_add_event",
+}
+
+
+class LoadError(Exception):
+    pass
+
+
+class State:
+    def __init__(self, folder: str, version: str, patches: Patches, lines: Lines) -> None:
+        self._file, self._version, self._lines = pathlib.Path(folder, "state.json"), version, lines
+        self._may_have_changed = False
+        self._saving = asyncio.Lock()
+        self._app: Any = None
+        # What the child does once the new file is in place.
+        self._after_saving: list[Callable[[], None]] = []
+        for module, name in CHANGES.items():
+            patches.replace(module, name)(self._changing)
+        patches.replace("app", "_handle_admin_reset")(self._reset)
+        patches.replace("services.lambda_svc", "_prune_orphan_code_blobs")(self._prune_later)
+
+    def note_call(self) -> None:
+        self._may_have_changed = True
+
+    def _changing(self, original: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        try:
+            return original(*arguments, **named)
+        finally:
+            self._may_have_changed = True
+
+    async def _reset(self, original: Callable[..., Awaitable[Any]], *request: Any) -> Any:
+        """A crash after a reset must not bring back what it has deleted."""
+        response = await original(*request)
+        if response and not await self.save():
+            return 503, {}, b"the empty state was not saved"
+        return response
+
+    def _prune_later(self, prune: Callable[[set[str]], None], referenced: set[str]) -> None:
+        """Until it is replaced, the old file needs the code of its functions."""
+        self._after_saving.append(lambda: prune(referenced))
+
+    def load(self, app: Any) -> None:
+        self._app = app
+        try:
+            saved = json.loads(self._file.read_bytes(), object_hook=persistence._json_object_hook)
+            if saved["ministack"] != self._version:
+                raise ValueError(f"it is from MiniStack {saved['ministack']}")
+            for key, state in saved["services"].items():
+                app._get_module(app._state_map[key]).load_persisted_state(state)
+        except Exception as error:
+            if isinstance(error, FileNotFoundError) and not self._file.exists():
+                return
+            why = f"{self._file} cannot be loaded, and is left as it is: {error!r}"
+            raise LoadError(f"{why}. To start without it, remove {self._file.parent}") from error
+        if cloudformation := imported_service("cloudformation"):
+            for stack in cloudformation._stacks.all_values():
+                end_operation(stack)
+
+    async def keep_saved(self) -> NoReturn:
+        while True:
+            await asyncio.sleep(PAUSE_SECONDS)
+            await self.save_changes()
+
+    async def save_changes(self) -> None:
+        async with self._saving:
+            if self._may_have_changed:
+                await self._save()
+
+    async def save(self) -> bool:
+        async with self._saving:
+            return await self._save()
+
+    async def _save(self) -> bool:
+        """It forks in the event loop, where no call is half done."""
+        self._may_have_changed, parent, code = False, os.getpid(), FAILED
+        try:
+            with warnings.catch_warnings():
+                # Python warns of a fork beside threads, against which the child has its timeout.
+                warnings.simplefilter("ignore", DeprecationWarning)
+                child = os.fork()
+            if child == 0:
+                self._write_and_exit(parent)
+            code = os.waitstatus_to_exitcode((await asyncio.to_thread(os.waitpid, child, 0))[1])
+        except OSError as error:
+            self._lines.warn(f"the state of MiniStack is not saved: {error}")
+        # A change can have consequences in other threads, so saving goes on until it finds none.
+        self._may_have_changed |= code != UNCHANGED
+        return code in (WRITTEN, UNCHANGED)
+
+    def _write_and_exit(self, parent: int) -> NoReturn:
+        code = FAILED
+        try:
+            signal.alarm(CHILD_TIMEOUT_SECONDS)
+            code = self._write(parent)
+        except Exception as error:
+            Lines().warn(f"the state of MiniStack is not saved: {error!r}")
+        finally:
+            os._exit(code)
+
+    def _write(self, parent: int) -> int:
+        states = {key: get() for key, get in self._app._build_persistence_save_dict().items()}
+        services = {key: it for key, it in states.items() if it is not None}
+        saved = {"ministack": self._version, "services": services}
+        text = json.dumps(saved, default=persistence._json_default).encode()
+        with contextlib.suppress(FileNotFoundError):
+            if self._file.read_bytes() == text:
+                return UNCHANGED
+        self._file.parent.mkdir(mode=0o700, exist_ok=True)
+        new = self._file.with_suffix(".new")
+        with new.open("wb") as file:
+            file.write(text)
+            file.flush()
+            os.fsync(file.fileno())
+        # If the parent was killed, the next process may already have loaded the old file.
+        if os.getppid() != parent:
+            return FAILED
+        new.replace(self._file)
+        for step in self._after_saving:
+            step()
+        return WRITTEN
+
+
+def end_operation(stack: Json) -> None:
+    """Nothing resumes the operation of a stack, and one in progress could never be deleted."""
+    status = stack["StackStatus"]
+    if status.endswith("_CLEANUP_IN_PROGRESS"):
+        stack["StackStatus"] = status.removesuffix("_CLEANUP_IN_PROGRESS")
+    elif status.endswith("_IN_PROGRESS") and status != "REVIEW_IN_PROGRESS":
+        stack["StackStatus"] = status.replace("_IN_PROGRESS", "_FAILED")
+        stack["StackStatusReason"] = "MiniStack has ended during this operation"

@@ -1,0 +1,116 @@
+//! The settings with which users of other emulators keep their data. A server for tests obeys them in the images, which
+//! have a place for a volume, and refuses to start elsewhere: a warning would not keep a message.
+
+use std::path::PathBuf;
+
+use super::image;
+use crate::failure::Failure;
+
+/// Where users of LocalStack mount their volume.
+const OF_LOCALSTACK: &str = "/var/lib/localstack";
+/// The volume of the image `zonemq`.
+const OF_ZONEMQ: &str = "/data";
+/// In that volume, so that the files of the earlier emulator can stay.
+const SUBFOLDER: &str = "zonemq";
+
+/// A setting that asks to keep the data.
+#[derive(Debug, PartialEq, Eq)]
+struct Request {
+    setting: String,
+    /// The folder that it names, or that its emulator uses. Otherwise, the volume of the image.
+    folder: Option<String>,
+}
+
+/// The folder in which a server for tests keeps its data, if a variable asks for that, or this setting of its file.
+pub(crate) fn folder(of_file: Option<&str>) -> Result<Option<PathBuf>, Failure> {
+    let variable = |name: &str| std::env::var(name).ok().filter(|it| !it.is_empty());
+    let of_file = of_file.map(|setting| Request {
+        setting: setting.to_owned(),
+        folder: None,
+    });
+    let is_localstack = image::replaces_localstack();
+    match of_variables(variable, is_localstack).or(of_file) {
+        None => Ok(None),
+        Some(Request { setting, .. }) if !image::is_in_any_image() => Err(refusal(&setting)),
+        Some(Request { folder, .. }) => {
+            let volume = if is_localstack {
+                OF_LOCALSTACK
+            } else {
+                OF_ZONEMQ
+            };
+            Ok(Some(
+                PathBuf::from(folder.as_deref().unwrap_or(volume)).join(SUBFOLDER),
+            ))
+        }
+    }
+}
+
+/// Refuses a setting for a cluster that keeps nothing.
+pub(crate) fn refusal(setting: &str) -> Failure {
+    Failure::Usage(format!(
+        "{setting} asks to keep messages, but this cluster is temporary: remove that setting, or use `zonemq up`"
+    ))
+}
+
+/// Only the image that replaces them reads the variables of old LocalStack, `MiniStack` and floci, since some names are common.
+fn of_variables(variable: impl Fn(&str) -> Option<String>, is_localstack: bool) -> Option<Request> {
+    let is_on =
+        |name| variable(name).is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
+    let or = |name, default: &str| Some(variable(name).unwrap_or_else(|| default.to_owned()));
+    let (name, folder) = if let Some(name) = ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"]
+        .into_iter()
+        .find(|it| is_on(it))
+    {
+        (name, None)
+    } else if !is_localstack {
+        return None;
+    } else if is_on("PERSIST_STATE") {
+        ("PERSIST_STATE", or("STATE_DIR", "/tmp/ministack-state"))
+    } else if variable("FLOCI_STORAGE_MODE").is_some_and(|it| it != "memory") {
+        (
+            "FLOCI_STORAGE_MODE",
+            or("FLOCI_STORAGE_PERSISTENT_PATH", "/app/data"),
+        )
+    } else {
+        (
+            "DATA_DIR",
+            Some(variable("DATA_DIR").filter(|it| it.starts_with('/'))?),
+        )
+    };
+    let setting = format!("the variable {name}");
+    Some(Request { setting, folder })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variable_of_each_emulator_keeps_the_data_where_its_users_have_their_volume() {
+        for (name, value, folder) in [
+            ("PERSISTENCE", "True", Some(None)),
+            ("PERSISTENCE", "0", None),
+            (
+                "DATA_DIR",
+                "/tmp/localstack/data",
+                Some(Some("/tmp/localstack/data")),
+            ),
+            ("DATA_DIR", " ", None),
+            ("PERSIST_STATE", "1", Some(Some("/tmp/ministack-state"))),
+            ("FLOCI_STORAGE_MODE", "hybrid", Some(Some("/app/data"))),
+            ("FLOCI_STORAGE_MODE", "memory", None),
+        ] {
+            let variable = |it: &str| (it == name).then(|| value.to_owned());
+            let found = of_variables(variable, true);
+            assert_eq!(
+                found.as_ref().map(|it| it.folder.as_deref()),
+                folder,
+                "{name}={value}"
+            );
+            assert_eq!(
+                of_variables(variable, false).is_some(),
+                folder == Some(None)
+            );
+        }
+    }
+}

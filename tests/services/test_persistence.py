@@ -1,0 +1,185 @@
+"""Under `zonemq up`, MiniStack keeps its state, and the queues never depend on it."""
+
+import concurrent.futures
+import itertools
+import json
+import os
+import signal
+import subprocess
+import time
+import urllib.request
+
+import boto3
+import pytest
+from application import PROGRAM, WITH_MINISTACK, Application, eventually, processes_in, resource
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+# The most that a crash may lose.
+LOST_SECONDS = 10
+
+
+def state_of(cluster):
+    return cluster.data / "ministack/state/state.json"
+
+
+def until_saved(cluster, text):
+    eventually(lambda: state_of(cluster).exists() and text in state_of(cluster).read_text())
+
+
+def buckets(app):
+    return [it["Name"] for it in app.s3.list_buckets()["Buckets"]]
+
+
+def test_objects_rows_and_functions_work_again_after_a_restart_without_the_option(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    function, topic = app.function("reader"), app.sns.create_topic(Name="news")["TopicArn"]
+    app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+    app.queue("seen")
+    app.functions.create_event_source_mapping(
+        EventSourceArn=app.queue("work"), FunctionName=function
+    )
+    app.bucket("photos", app.queue("work"))
+    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"picture")
+    assert "shoes.jpg" in app.events_in("seen")[0]["body"]
+    app.table("usage")
+    app.dynamodb.put_item(TableName="usage", Item={"id": {"S": "last"}})
+
+    app = cluster.restart()
+    assert app.s3.get_object(Bucket="photos", Key="shoes.jpg")["Body"].read() == b"picture"
+    assert app.dynamodb.scan(TableName="usage")["Items"] == [{"id": {"S": "last"}}]
+    app.s3.put_object(Bucket="photos", Key="hat.jpg", Body=b"")
+    assert "hat.jpg" in app.events_in("seen")[0]["body"]
+    app.sns.publish(TopicArn=topic, Message="17")
+    assert app.events_in("seen")[0]["Sns"]["Message"] == "17"
+
+    app = cluster.restart("--fresh")
+    assert buckets(app) == app.functions.list_functions()["Functions"] == app.names() == []
+
+
+def test_who_may_call_is_not_remembered(cluster):
+    cluster.up(*WITH_MINISTACK, "--other-services-from-anywhere")
+    assert any("from-anywhere" in it for it in processes_in(cluster.data).values())
+    cluster.restart()
+    assert not any("from-anywhere" in it for it in processes_in(cluster.data).values())
+
+
+@pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGKILL])
+def test_the_state_is_saved_however_up_in_the_foreground_ends(cluster, stop):
+    words = [PROGRAM, "up", "--port=0", "--json", "--data", cluster.data, *WITH_MINISTACK]
+    with subprocess.Popen(words, stdout=subprocess.PIPE) as up:
+        Application(json.loads(up.stdout.readline())["regional_endpoint"]).table("usage")
+        up.send_signal(stop)
+    assert cluster.up().dynamodb.list_tables()["TableNames"] == ["usage"]
+
+
+def test_ten_crashes_during_uploads_lose_no_message_and_no_older_object(cluster):
+    app, numbers, stored, sent = cluster.up(*WITH_MINISTACK), itertools.count(), {}, set()
+    app.queue("sent")
+    app.bucket("photos", app.queue("work"))
+    until_saved(cluster, "photos")
+
+    def work():
+        once = {"endpoint_url": app.endpoint, "config": Config(retries={"total_max_attempts": 1})}
+        session = boto3.Session("zonemq", "zonemq", region_name="us-east-1")
+        s3, sqs = session.client("s3", **once), session.client("sqs", **once)
+        for number in numbers:
+            s3.put_object(Bucket="photos", Key=str(number), Body=str(number) * 1000)
+            stored[str(number)] = time.monotonic()
+            sqs.send_message(QueueUrl=app.url("sent"), MessageBody=str(number))
+            sent.add(number)
+
+    for crash in range(10):
+        working, enough = (
+            concurrent.futures.ThreadPoolExecutor().submit(work),
+            len(sent) + 9 * crash,
+        )
+        eventually(lambda enough=enough, working=working: len(sent) > enough or working.done())
+        crashed = time.monotonic()
+        cluster.crash()
+        assert isinstance(working.exception(), BotoCoreError | ClientError)
+        app = cluster.up()
+        assert {it for it, at in stored.items() if at < crashed - LOST_SECONDS} <= app.keys_of(
+            "photos"
+        )
+    for key in app.keys_of("photos"):
+        assert app.s3.get_object(Bucket="photos", Key=key)["Body"].read().decode() == key * 1000
+    assert sent <= set(
+        app.events_in("sent", int(app.attributes("sent")["ApproximateNumberOfMessages"]))
+    )
+
+
+def test_an_idle_table_of_20000_items_is_not_written_again(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.table("usage")
+    for first in range(0, 20_000, 25):
+        items = [{"PutRequest": {"Item": {"id": {"S": f"row {first + it}"}}}} for it in range(25)]
+        app.dynamodb.batch_write_item(RequestItems={"usage": items})
+    until_saved(cluster, "row 19999")
+
+    def files():
+        return {it: it.stat().st_mtime_ns for it in state_of(cluster).parent.rglob("*")}
+
+    before = files()
+    # Nothing can be awaited here: the test is that nothing happens.
+    time.sleep(LOST_SECONDS)
+    assert files() == before
+    cluster.crash()
+    assert cluster.up().dynamodb.describe_table(TableName="usage")["Table"]["ItemCount"] == 20_000
+
+
+def test_a_crash_right_after_a_reset_brings_nothing_back(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.table("usage")
+    app.bucket("photos", app.queue("work"))
+    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"picture")
+    until_saved(cluster, "photos")
+    urllib.request.urlopen(f"{app.endpoint}/admin/reset?other-services", b"").close()
+    cluster.crash()
+    app = cluster.up()
+    assert buckets(app) == app.dynamodb.list_tables()["TableNames"] == app.names() == []
+
+
+def test_a_stack_whose_creation_a_crash_has_interrupted_can_be_deleted(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    never = resource("CloudFormation::WaitCondition", Handle={"Ref": "Handle"}, Timeout="600")
+    resources = {"Handle": resource("CloudFormation::WaitConditionHandle"), "Never": never}
+    template = json.dumps({"Resources": resources})
+    app.cloudformation.create_stack(StackName="shop", TemplateBody=template)
+    until_saved(cluster, "CREATE_IN_PROGRESS")
+    cluster.crash()
+    app = cluster.up()
+    assert app.at_rest("shop")["StackStatus"] == "CREATE_FAILED"
+    app.destroy()
+
+
+def test_the_queues_start_alone_if_the_state_is_damaged_or_ministack_is_missing(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.queue("work")
+    app.table("usage")
+    cluster.run("down")
+    whole = state_of(cluster).read_bytes()
+    state_of(cluster).write_bytes(whole[:-9])
+    for variables, why in (({}, "state.json cannot be loaded"), ({"PATH": "/no"}, "pipx install")):
+        code, printed = cluster.run("up", "--detach", **variables)
+        assert code == 2 and why in printed and "--other-services none" in printed, printed
+        assert state_of(cluster).read_bytes() == whole[:-9] and not processes_in(cluster.data)
+    assert cluster.up("--other-services=none").names() == ["work"]
+    state_of(cluster).write_bytes(whole)
+    assert cluster.restart(*WITH_MINISTACK).dynamodb.list_tables()["TableNames"] == ["usage"]
+
+
+def test_the_nodes_go_on_when_ministack_ends_and_status_says_so(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    assert json.loads(cluster.run("status", "--json")[1])["ministack"] == "running"
+    os.kill(int((cluster.data / "ministack.pid").read_text()), signal.SIGKILL)
+    eventually(lambda: "MiniStack has ended" in cluster.run("status")[1])
+    app.queue("work")
+    assert cluster.restart().names() == ["work"]
+
+
+def test_no_process_is_left_when_the_folder_is_removed(cluster):
+    cluster.up(*WITH_MINISTACK)
+    cluster.data.rename(cluster.data.with_name("removed"))
+    subprocess.run(["rm", "-r", cluster.data.with_name("removed")], check=True)
+    eventually(lambda: not processes_in(cluster.data))
