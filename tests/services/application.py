@@ -190,10 +190,10 @@ class Application:
     def functions(self):
         return getattr(self, "lambda")
 
-    def function(self, name, code=FORWARD, **settings):
+    def function(self, name, code=FORWARD, file="index.py", **settings):
         """Creates a function, and returns its ARN."""
         with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
-            archive.writestr("index.py", code)
+            archive.writestr(file, code)
         settings = {"Runtime": "python3.13", "Handler": "index.handler", "Timeout": 30} | settings
         return self.functions.create_function(
             FunctionName=name, Role=self.role, Code={"ZipFile": packed.getvalue()}, **settings

@@ -1,11 +1,13 @@
 """MiniStack's functions are called behind zonemq's queues and topics."""
 
 import json
+import pathlib
 import subprocess
 
 import pytest
-from application import FORWARD, PROGRAM, arn_of, eventually, resource
+from application import FORWARD, PROGRAM, Application, Server, arn_of, eventually, resource
 
+NODE_MODULES = pathlib.Path(__file__).resolve().parents[2] / ".tools/node/node_modules"
 RAISES = "def handler(event, context): raise ValueError('no card')"
 
 
@@ -151,6 +153,36 @@ def test_the_process_of_a_function_outlasts_an_exception(server, app):
     )
     assert first == second and first["errorType"] == "KeyError"
     assert "has failed: KeyError" in server.new_warnings()[0]
+
+
+@pytest.mark.parametrize("file", ["index.js", "index.mjs"])
+def test_a_function_for_node_finds_the_sdk_of_the_project_or_is_told_how(
+    file, tmp_path, monkeypatch
+):
+    (tmp_path / "node_modules").symlink_to(NODE_MODULES)
+    (tmp_path / "package.json").write_text('{"type": "module"}')
+    monkeypatch.chdir(tmp_path)
+    code = {
+        "index.js": "exports.handler = async (name) => require(name).SQSClient.name;",
+        "index.mjs": "export const handler = async (name) => (await import(name)).SQSClient.name;",
+    }
+    with Server(tmp_path) as server:
+        app = Application(server.endpoint)
+        function = app.function("reader", code[file], file, Runtime="nodejs22.x")
+
+        def load(package):
+            called = app.functions.invoke(FunctionName=function, Payload=json.dumps(package))
+            return json.load(called["Payload"])
+
+        assert load("@aws-sdk/client-sqs") == "SQSClient"
+        advice = "npm install --global @aws-sdk/client-none"
+        assert advice in load("@aws-sdk/client-none")["errorMessage"]
+
+
+def test_a_custom_resource_whose_function_fails_fails_its_stack_at_once(server, app):
+    custom = {"Type": "Custom::Seed", "Properties": {"ServiceToken": app.function("seed", RAISES)}}
+    assert "no card" in app.fails_to_deploy({"Seed": custom})
+    assert "the function seed has failed" in server.new_warnings()[0]
 
 
 def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_destination(server, app):

@@ -183,3 +183,12 @@ def test_no_process_is_left_when_the_folder_is_removed(cluster):
     cluster.data.rename(cluster.data.with_name("removed"))
     subprocess.run(["rm", "-r", cluster.data.with_name("removed")], check=True)
     eventually(lambda: not processes_in(cluster.data))
+
+
+def test_a_bucket_that_its_stack_has_deleted_stays_away(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.deploy({"Photos": resource("S3::Bucket", BucketName="photos")})
+    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"17")
+    app.cloudformation.delete_stack(StackName="shop")
+    eventually(lambda: app.s3.list_buckets()["Buckets"] == [])
+    assert cluster.restart().s3.list_buckets()["Buckets"] == []

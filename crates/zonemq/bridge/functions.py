@@ -4,13 +4,13 @@ import asyncio
 import contextvars
 import json
 import os
-import re
 import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
 from ministack.core.responses import request_scope
 
+import runtimes
 from client import Json, Scope, Zonemq
 from gate import Response
 from lines import Lines
@@ -20,13 +20,6 @@ from patches import Patches, imported_service, service
 CALLS_OF_TOPICS_AT_ONCE = 8
 # Shorter than a node waits for an HTTP endpoint.
 SLOT_TIMEOUT_SECONDS = 10
-
-# Where the script of each runtime reports an exception of a handler, and what it says instead.
-FAILURES_OF_HANDLERS = {
-    "_PYTHON_WORKER_SCRIPT": '"error", "error": str(e), "trace"',
-    "_NODEJS_WORKER_SCRIPT": '"error", error: String(err.message',
-}
-AS_SUCCESS = '"ok", "has_failed": 1'
 
 # Whether the caller shows an error itself, as a trigger does.
 IS_ERROR_REPORTED = contextvars.ContextVar("the error is reported", default=False)
@@ -42,45 +35,6 @@ def find(arn: str) -> Json | None:
     with request_scope(*Scope.of(arn)):
         function, config, _ = functions._get_func_record_for_ref(arn)
     return functions._execution_record_for_config(function, config) if function else None
-
-
-def without_mock(result: Json) -> Json:
-    """MiniStack feigns a success for code that it cannot run, which would delete the messages."""
-    body = result.get("body")
-    text = body.get("body") if isinstance(body, dict) else None
-    if "log" in result or not (isinstance(text, str) and text.startswith("Mock response - ")):
-        return result
-    error = {"errorType": "Runtime.Unsupported", "errorMessage": text.partition(" - ")[2]}
-    return {"error": True, "body": error}
-
-
-def with_error_class(result: Json) -> Json:
-    """MiniStack gives all errors one type. As in Lambda, it is the class, which the trace names."""
-    error = result.get("body") if result.get("error") else None
-    if isinstance(error, dict) and error.get("errorType") == "Runtime.HandlerError":
-        message = re.escape(str(error.get("errorMessage")).partition("\n")[0])
-        if classes := re.findall(rf"(?m)^(?:\w+\.)*(\w+): {message}$", result.get("log", "")):
-            error["errorType"] = classes[-1]
-    return result
-
-
-def keep_warm_after_errors(runtime: Any) -> None:
-    """As in Lambda, the process of a function outlasts an exception of its handler.
-
-    MiniStack ends it after any status but "ok". During an outage, each call would be a cold start,
-    and far fewer messages would use up their receives than on AWS.
-    """
-    for name, failure in FAILURES_OF_HANDLERS.items():
-        script = getattr(runtime, name)
-        assert script.count(failure) == 1, name
-        setattr(runtime, name, script.replace(failure, failure.replace('"error"', AS_SUCCESS, 1)))
-    invoke = runtime.Worker.invoke
-
-    def invoke_and_restore_status(*call: Any, **named: Any) -> Json:
-        result: Json = invoke(*call, **named)
-        return result | {"status": "error"} if result.get("has_failed") else result
-
-    runtime.Worker.invoke = invoke_and_restore_status
 
 
 def topic_event(subscription: str, envelope: Json) -> Json:
@@ -102,10 +56,9 @@ class Functions:
         patches.replace("services.lambda_svc", "_execute_function_dispatch")(self._dispatch)
         patches.replace("services.lambda_svc", "_execute_function")(self._execute)
         patches.replace("core.lambda_runtime", "execution_credentials")(self._credentials)
-        patches.after_import("core.lambda_runtime")(keep_warm_after_errors)
 
     def _dispatch(self, run: Callable[..., Json], function: Json, config: Json, *call: Any) -> Json:
-        result = with_error_class(without_mock(run(function, config, *call)))
+        result = runtimes.as_in_lambda(run(function, config, *call))
         if result.get("error") and not IS_ERROR_REPORTED.get():
             error = result.get("body")
             if isinstance(error, dict) and "errorMessage" in error:

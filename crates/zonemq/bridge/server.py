@@ -9,8 +9,10 @@ from typing import Any
 from hypercorn.asyncio import serve
 from hypercorn.config import Config
 
+import custom_resources
 import events
 import pipe_targets
+import runtimes
 import stack_queues
 import stack_topics
 import stacks
@@ -55,6 +57,8 @@ async def run(settings: Json, listener: int, lines: Lines) -> None:
     stacks.install(patches, types, zonemq)
     stack_queues.install(types, zonemq)
     stack_topics.install(types, zonemq, lines)
+    custom_resources.install(patches)
+    runtimes.install(patches)
     Alarms(patches, types, zonemq, lines)
     functions, mappings = Functions(patches, zonemq, lines), Mappings(patches, types, zonemq)
     # zonemq runs the init scripts, and MiniStack has no setting to leave them out.

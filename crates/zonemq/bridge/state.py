@@ -20,8 +20,8 @@ from ministack.core import persistence
 
 from client import Json
 from lines import Lines
-from patches import Patches, imported_service
-from stacks import STACKS
+from patches import Patches, imported_service, service
+from stacks import PROVISIONERS, STACKS
 
 PAUSE_SECONDS = 3
 # A child can inherit a lock that another thread has held, and would wait for it for ever.
@@ -54,6 +54,7 @@ class State:
             patches.replace(module, name)(self._changing)
         patches.replace("app", "_handle_admin_reset")(self._reset)
         patches.replace("services.lambda_svc", "_prune_orphan_code_blobs")(self._prune_later)
+        patches.after_import(PROVISIONERS)(delete_files_with_buckets)
 
     def note_call(self) -> None:
         self._may_have_changed = True
@@ -154,6 +155,18 @@ class State:
         for step in self._after_saving:
             step()
         return WRITTEN
+
+
+def delete_files_with_buckets(provisioners: Any) -> None:
+    """The next start would restore a bucket that a stack has deleted from its objects' files."""
+    handlers = provisioners._RESOURCE_HANDLERS["AWS::S3::Bucket"]
+    delete = handlers["delete"]
+
+    def delete_with_files(name: str, properties: Json) -> None:
+        delete(name, properties)
+        service("s3")._delete_persisted_bucket(name)
+
+    handlers["delete"] = delete_with_files
 
 
 def end_operation(stack: Json) -> None:

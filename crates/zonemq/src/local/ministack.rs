@@ -52,6 +52,7 @@ macro_rules! sources {
 const SOURCES: &[(&str, &str)] = sources![
     "alarms.py",
     "client.py",
+    "custom_resources.py",
     "events.py",
     "functions.py",
     "gate.py",
@@ -61,6 +62,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "outbox.py",
     "patches.py",
     "pipe_targets.py",
+    "runtimes.py",
     "server.py",
     "stack_queues.py",
     "stack_topics.py",

@@ -1,0 +1,32 @@
+"""The custom resources of stacks, which functions create."""
+
+from collections.abc import Callable
+from typing import Any
+
+from client import Json
+from patches import Patches, service
+from stacks import Created
+
+MODULE = "cloudformation.custom_resource"
+# The CDK's function for this needs the SDK for Node.js, and MiniStack deletes full buckets anyway.
+EMPTIES_BUCKET = "Custom::S3AutoDeleteObjects"
+
+
+def install(patches: Patches) -> None:
+    @patches.replace(f"services.{MODULE}", "invoke_custom_resource")
+    def invoke(original: Callable[..., Created], *request: Any, **named: Any) -> Created:
+        _, logical_id, _, _, _, kind = request
+        return (logical_id, {}) if kind == EMPTIES_BUCKET else original(*request, **named)
+
+    @patches.replace("services.lambda_svc", "_execute_function_with_config_scope")
+    def fail_at_once(run: Callable[..., Json], function: Json, event: Any) -> Json:
+        """The stack would wait an hour for a function that has failed without a response."""
+        result = run(function, event)
+        if result.get("error") and isinstance(event, dict) and "ResponseURL" in event:
+            token, resources = str(event["ResponseURL"]).rpartition("/")[2], service(MODULE)
+            if resources._pending.get(token, {}).get("result") is None:
+                error = result.get("body")
+                reason = error.get("errorMessage", error) if isinstance(error, dict) else error
+                failure = {"Status": "FAILED", "Reason": f"Its function has failed: {reason}"}
+                resources.deliver_response(token, failure)
+        return result

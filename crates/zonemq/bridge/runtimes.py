@@ -1,0 +1,111 @@
+"""Makes the processes in which MiniStack runs functions behave as Lambda's runtimes do."""
+
+import contextlib
+import functools
+import pathlib
+import re
+import subprocess
+import tempfile
+from collections.abc import Callable
+from typing import Any
+
+from client import Json
+from patches import Patches
+
+# Where the script of each runtime reports an exception of a handler, and what it says instead.
+FAILURES_OF_HANDLERS = {
+    "_PYTHON_WORKER_SCRIPT": '"error", "error": str(e), "trace"',
+    "_NODEJS_WORKER_SCRIPT": '"error", error: String(err.message',
+}
+AS_SUCCESS = '"ok", "has_failed": 1'
+NODE_SDK = "@aws-sdk"
+
+
+def as_in_lambda(result: Json) -> Json:
+    """The result of a call."""
+    return with_advice(with_error_class(without_mock(result)))
+
+
+def without_mock(result: Json) -> Json:
+    """MiniStack feigns a success for code that it cannot run, which would delete the messages."""
+    body = result.get("body")
+    text = body.get("body") if isinstance(body, dict) else None
+    if "log" in result or not (isinstance(text, str) and text.startswith("Mock response - ")):
+        return result
+    error = {"errorType": "Runtime.Unsupported", "errorMessage": text.partition(" - ")[2]}
+    return {"error": True, "body": error}
+
+
+def with_error_class(result: Json) -> Json:
+    """MiniStack gives all errors one type. As in Lambda, it is the class, which the trace names."""
+    error = result.get("body") if result.get("error") else None
+    if isinstance(error, dict) and error.get("errorType") == "Runtime.HandlerError":
+        message = re.escape(str(error.get("errorMessage")).partition("\n")[0])
+        if classes := re.findall(rf"(?m)^(?:\w+\.)*(\w+): {message}$", result.get("log", "")):
+            error["errorType"] = classes[-1]
+    return result
+
+
+def with_advice(result: Json) -> Json:
+    """MiniStack's own advice for a missing part of the SDK is Docker, which it cannot use here."""
+    error = result.get("body") if result.get("error") else None
+    missing = rf"(?:no stub for|Cannot find (?:module|package)) '({NODE_SDK}/[\w-]+)'"
+    if isinstance(error, dict) and (found := re.search(missing, str(error.get("errorMessage")))):
+        error["errorType"] = "Runtime.ImportModuleError"
+        error["errorMessage"] = f"{found[1]} is missing: run `npm install --global {found[1]}`"
+    return result
+
+
+def keep_warm_after_errors(runtime: Any) -> None:
+    """As in Lambda, the process of a function outlasts an exception of its handler.
+
+    MiniStack ends it after any status but "ok". During an outage, each call would be a cold start,
+    and far fewer messages would use up their receives than on AWS.
+    """
+    for name, failure in FAILURES_OF_HANDLERS.items():
+        script = getattr(runtime, name)
+        assert script.count(failure) == 1, name
+        setattr(runtime, name, script.replace(failure, failure.replace('"error"', AS_SUCCESS, 1)))
+    invoke = runtime.Worker.invoke
+
+    def invoke_and_restore_status(*call: Any, **named: Any) -> Json:
+        result: Json = invoke(*call, **named)
+        return result | {"status": "error"} if result.get("has_failed") else result
+
+    runtime.Worker.invoke = invoke_and_restore_status
+
+
+@functools.cache
+def folders_of_packages() -> list[pathlib.Path]:
+    """Those of the project in which zonemq was started, and then the global one."""
+    here = pathlib.Path.cwd()
+    folders = [it / "node_modules" for it in (here, *here.parents)]
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        command = ["npm", "root", "--global", "--no-update-notifier"]
+        folders.append(
+            pathlib.Path(subprocess.check_output(command, text=True, timeout=10).strip())
+        )
+    return folders
+
+
+def provide_node_sdk(runtime: Any) -> None:
+    """Lambda has the SDK, so bundlers leave it out. Here, it is linked above all functions."""
+    spawn: Callable[[Any], None] = runtime.Worker._spawn
+    above = pathlib.Path(tempfile.gettempdir())
+    (linked := above / "node_modules" / NODE_SDK).mkdir(parents=True, exist_ok=True)
+    # If zonemq's folder is in a project of ES modules, Node.js would take all scripts for such.
+    (above / "package.json").write_text("{}")
+
+    def link_and_spawn(worker: Any) -> None:
+        if worker.config.get("Runtime", "").startswith("nodejs"):
+            for package in (it for at in folders_of_packages() for it in at.glob(f"{NODE_SDK}/*")):
+                with contextlib.suppress(FileExistsError):
+                    (linked / package.name).symlink_to(package)
+        spawn(worker)
+
+    runtime.Worker._spawn = link_and_spawn
+
+
+def install(patches: Patches) -> None:
+    for patch in (keep_warm_after_errors, provide_node_sdk):
+        patches.after_import("core.lambda_runtime")(patch)
