@@ -192,3 +192,21 @@ def test_a_bucket_that_its_stack_has_deleted_stays_away(cluster):
     app.cloudformation.delete_stack(StackName="shop")
     eventually(lambda: app.s3.list_buckets()["Buckets"] == [])
     assert cluster.restart().s3.list_buckets()["Buckets"] == []
+
+
+def test_a_function_behind_a_stream_gets_each_change_after_a_restart(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.queue("seen")
+    app.table("usage")
+    stream = {"StreamEnabled": True, "StreamViewType": "KEYS_ONLY"}
+    table = app.dynamodb.update_table(TableName="usage", StreamSpecification=stream)
+    app.functions.create_event_source_mapping(
+        EventSourceArn=table["TableDescription"]["LatestStreamArn"],
+        FunctionName=app.function("reader"),
+        StartingPosition="TRIM_HORIZON",
+    )
+    app.dynamodb.put_item(TableName="usage", Item={"id": {"S": "before"}})
+    assert "before" in str(app.events_in("seen"))
+    app = cluster.restart()
+    app.dynamodb.put_item(TableName="usage", Item={"id": {"S": "after"}})
+    assert [it["dynamodb"]["Keys"]["id"]["S"] for it in app.events_in("seen")] == ["after"]

@@ -123,9 +123,7 @@ pub enum FaultError {
     #[error("fail-service needs a cluster that was started with --other-services")]
     NoOtherServices,
     /// The service is one of zonemq.
-    #[error(
-        "fail-service is not for SQS and SNS: use another fault, such as `kill majority` or `chaos server-error`"
-    )]
+    #[error("fail-service is not for SQS and SNS: use another fault, such as `kill majority`")]
     OwnService,
     /// A queue would have two behaviours.
     #[error("{0} is on already, and a queue has one behaviour at a time: undo that fault first")]

@@ -209,9 +209,9 @@ impl Target {
 /// The text is not a target.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is not a target: use leader, follower, any, minority, leader-minority, majority, all, \
-     leader-zone, zone:NAME, a node's name like n2, or a list of these. For fail-service, use a service such as \
-     dynamodb, or service:NAME"
+    "{0:?} is not a target. For fail-service, use a service such as dynamodb, or service:NAME. Otherwise, use leader, \
+     follower, any, minority, leader-minority, majority, all, leader-zone, zone:NAME, a node's name like n2, or a list \
+     of these"
 )]
 pub struct InvalidTarget(String);
 

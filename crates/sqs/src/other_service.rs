@@ -11,8 +11,8 @@ use crate::protocol::query::write_text;
 use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
 
 const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
-                        endpoint for other services, for example with AWS_ENDPOINT_URL_S3, or start `zonemq with` or \
-                        `zonemq test` with --other-services ministack, or --other-services URL. In the image \
+                        endpoint for other services, for example with AWS_ENDPOINT_URL_S3, or start zonemq \
+                        with --other-services ministack, or --other-services URL. In the image \
                         zonemq-localstack, add the service to the variable SERVICES.";
 const CBOR_PROTOCOL: &str = "smithy-protocol";
 

@@ -55,6 +55,7 @@ class State:
         patches.replace("app", "_handle_admin_reset")(self._reset)
         patches.replace("services.lambda_svc", "_prune_orphan_code_blobs")(self._prune_later)
         patches.after_import(PROVISIONERS)(delete_files_with_buckets)
+        patches.after_import("services.dynamodb")(keep_streams)
 
     def note_call(self) -> None:
         self._may_have_changed = True
@@ -87,7 +88,7 @@ class State:
         except Exception as error:
             if isinstance(error, FileNotFoundError) and not self._file.exists():
                 return
-            why = f"{self._file} cannot be loaded, and is left as it is: {error!r}"
+            why = f"{self._file} cannot be loaded, and is left as it is: {error}"
             raise LoadError(f"{why}. To start without it, remove {self._file.parent}") from error
         if cloudformation := imported_service("cloudformation"):
             for stack in cloudformation._stacks.all_values():
@@ -155,6 +156,20 @@ class State:
         for step in self._after_saving:
             step()
         return WRITTEN
+
+
+def keep_streams(dynamodb: Any) -> None:
+    """MiniStack saves only the positions of a stream's readers, which would skip new changes."""
+    stores = {"stream_records": dynamodb._stream_records, "trimmed": dynamodb._stream_trimmed}
+    get, load = dynamodb.get_state, dynamodb.load_persisted_state
+
+    def load_with_streams(state: Json) -> None:
+        for name, store in stores.items():
+            store.update(state[name])
+        load(state)
+
+    dynamodb.get_state = lambda: get() | stores
+    dynamodb.load_persisted_state = load_with_streams
 
 
 def delete_files_with_buckets(provisioners: Any) -> None:

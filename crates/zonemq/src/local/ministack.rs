@@ -126,6 +126,8 @@ impl Launch {
             .process_group(0);
         if lifetime == Lifetime::Detached {
             let file = folder.ministack_log();
+            // It may have the cause of a crash. An error means that there is none yet.
+            let _ = fs::rename(&file, file.with_extension("log.old"));
             let log = durable_file::open_or_create(
                 fs::OpenOptions::new().write(true).truncate(true),
                 &file,

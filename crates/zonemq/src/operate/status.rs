@@ -32,7 +32,7 @@ pub(crate) struct StatusArgs {
 }
 
 const MINISTACK_RUNS: &str = "MiniStack serves the other services.";
-const MINISTACK_HAS_ENDED: &str = "MiniStack has ended, so calls of other services fail: `zonemq down` and `zonemq up` start it again.";
+const MINISTACK_HAS_ENDED: &str = "MiniStack has ended, so calls of other services fail. Its log is ministack.log in the data folder. `zonemq down` and `zonemq up` start it again.";
 
 #[derive(Serialize)]
 struct StatusOutput<'s> {
@@ -89,7 +89,14 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
             .diagnosis
             .next_steps
             .retain(|it| !matches!(it, NextStep::Replace { node, .. } if stopped.contains(node)));
-        diagnosis::print(&status.diagnosis, view.endpoint());
+        let is_stopped = |(folder, cluster): &(DataFolder, Cluster)| {
+            folder.living(&cluster.nodes).is_ok_and(|it| it.is_empty())
+        };
+        if stopped.is_empty() && local.as_ref().is_some_and(is_stopped) {
+            print_line!("No node runs: `zonemq up{same_cluster}` starts the cluster.");
+        } else {
+            diagnosis::print(&status.diagnosis, view.endpoint());
+        }
         let webhooks = status
             .paused_webhooks
             .map(|count| paused_webhooks(count, &same_cluster));

@@ -383,6 +383,9 @@ async fn prepare_cluster(
     let other_services =
         (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
+    if other_services.starts_ministack() {
+        other_services::check_installation(args.temporary)?;
+    }
     // Only now, so that a wrong option deletes nothing.
     if let Some(old) = existing.filter(|_| args.fresh) {
         name_cluster(&old.name, format_args!("in {}", folder.path().display()));

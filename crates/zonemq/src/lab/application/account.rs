@@ -51,7 +51,8 @@ impl Account<'_> {
             ));
         }
         lines.extend(warnings.iter().map(|it| format!("warning: {it}")));
-        let met = self.met(executed);
+        // The calls of other services have a line of their own.
+        let met = self.requests_during(executed);
         let failed: usize = ledger.failures.values().map(|it| it.requests).sum();
         lines.push(format!(
             "Requests: {}. During a fault: {met}. Failed: {failed}. Rejected as invalid: {}.",
@@ -75,7 +76,7 @@ impl Account<'_> {
             ledger.stored_twice()
         ));
         lines.push(format!("Left behind: {}.", self.left_behind()));
-        lines.push(self.conclusion(met).to_owned());
+        lines.push(self.conclusion(self.met(executed)).to_owned());
         lines
     }
 
@@ -109,30 +110,33 @@ impl Account<'_> {
         }
     }
 
-    /// The number of requests that were open while any of these faults of the cluster was active, and of the calls that
-    /// those of services have hit.
+    /// The number of requests and calls that these faults have met.
     fn met(&self, steps: &[ExecutedStep]) -> usize {
+        let hit = self.ledger.hit_at.iter();
+        let hit = hit.filter(|at| self.meets(steps, true, (**at, **at)));
+        self.requests_during(steps) + hit.count()
+    }
+
+    /// The number of requests that were open while any of these faults of the cluster was active.
+    fn requests_during(&self, steps: &[ExecutedStep]) -> usize {
+        let spans = self.ledger.spans.iter();
+        spans.filter(|it| self.meets(steps, false, **it)).count()
+    }
+
+    /// Whether this span overlaps a fault of a service, or one of the cluster.
+    fn meets(
+        &self,
+        steps: &[ExecutedStep],
+        is_of_service: bool,
+        (began, ended): (Duration, Duration),
+    ) -> bool {
         let healed = self.faults.scenario.run.seconds;
         let end =
             |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
-        let meets = |is_of_service: bool, began: Duration, ended: Duration| {
-            let mut injected = steps
-                .iter()
-                .filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
-            injected.any(|it| it.planned_at <= ended && began <= end(it))
-        };
-        let requests = self
-            .ledger
-            .spans
+        let mut injected = steps
             .iter()
-            .filter(|(began, ended)| meets(false, *began, *ended));
-        requests.count()
-            + self
-                .ledger
-                .hit_at
-                .iter()
-                .filter(|at| meets(true, **at, **at))
-                .count()
+            .filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
+        injected.any(|it| it.planned_at <= ended && began <= end(it))
     }
 
     fn left_behind(&self) -> String {

@@ -285,11 +285,12 @@ fn lasts(text: &str) -> Result<DurationArg, String> {
     Ok(time)
 }
 
-fn service(text: &str) -> Result<String, &'static str> {
-    match text.parse() {
-        Ok(Target::Service(name)) => Ok(name),
-        _ => Err("expected a service such as dynamodb, or service:NAME"),
-    }
+fn service(text: &str) -> Result<String, String> {
+    let Ok(Target::Service(name)) = text.parse() else {
+        return Err("expected a service such as dynamodb, or service:NAME".to_owned());
+    };
+    zonemq_faults::check_service(&name, 1.0).map_err(|why| why.to_string())?;
+    Ok(name)
 }
 
 fn share(text: &str) -> Result<f64, String> {
@@ -298,7 +299,7 @@ fn share(text: &str) -> Result<f64, String> {
     percent
         .filter(|percent| *percent > 0.0 && *percent <= 100.0)
         .map(|percent| percent / 100.0)
-        .ok_or_else(|| "expected a percentage such as 5%".to_owned())
+        .ok_or_else(|| "expected a percentage such as 5%, up to 100%".to_owned())
 }
 
 #[cfg(test)]

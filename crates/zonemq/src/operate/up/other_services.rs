@@ -23,8 +23,22 @@ use crate::terminal::output::{error_text, print_error};
 const EMULATOR_TIMEOUT: Duration = Duration::from_mins(10);
 const REPORT_WAIT_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const QUEUES_ALONE: &str =
-    "`--other-services none` starts the queues alone, and keeps MiniStack's state";
+const QUEUES_ALONE: &str = "`--other-services none` starts the queues alone";
+
+/// Fails if `MiniStack` is missing.
+pub(super) fn check_installation(is_temporary: bool) -> Result<(), Failure> {
+    let python = ministack::python().map_err(|why| with_way_out(why, is_temporary));
+    python.map(drop)
+}
+
+/// The queues of a cluster that keeps its data never depend on `MiniStack`.
+fn with_way_out(failure: Failure, is_temporary: bool) -> Failure {
+    match failure {
+        _ if is_temporary => failure,
+        Failure::Usage(why) => Failure::Usage(format!("{why}. {QUEUES_ALONE}")),
+        other => anyhow!("{other}. {QUEUES_ALONE}").into(),
+    }
+}
 
 /// Does nothing for a cluster without `MiniStack`.
 pub(super) struct OtherServices {
@@ -50,7 +64,8 @@ impl OtherServices {
             process: JoinSet::new(),
             mappings: None,
         };
-        match Launch::prepare(folder, cluster, lifetime).map_err(|why| others.with_way_out(why))? {
+        let launch = Launch::prepare(folder, cluster, lifetime);
+        match launch.map_err(|why| with_way_out(why, cluster.temporary))? {
             Some(launch) => drop(others.process.spawn(launch.run())),
             None if ministack::has_state(folder) => {
                 print_error!(
@@ -60,15 +75,6 @@ impl OtherServices {
             None => {}
         }
         Ok(others)
-    }
-
-    /// The queues of a cluster that keeps its data never depend on `MiniStack`.
-    fn with_way_out(&self, failure: Failure) -> Failure {
-        match failure {
-            _ if self.is_temporary => failure,
-            Failure::Usage(why) => Failure::Usage(format!("{why}. {QUEUES_ALONE}")),
-            other => anyhow!("{other}. {QUEUES_ALONE}").into(),
-        }
     }
 
     /// Waits until `MiniStack` answers, and starts the triggers, for which init scripts may wait.
@@ -89,7 +95,7 @@ impl OtherServices {
             }
             Err(_) => self.start_failure().await,
         };
-        Err(self.with_way_out(failure))
+        Err(with_way_out(failure, self.is_temporary))
     }
 
     async fn start_failure(&mut self) -> Failure {

@@ -44,9 +44,16 @@ pub(super) fn read(
     let mut definitions = Vec::new();
     for (name, value) in entries(document.get(QUEUES)?)? {
         let subject = format!("the queue {name}");
+        queue::refuse_forwards(&subject, &value)?;
         definitions.push((name, Definition::read(&subject, &value, &mut warnings)?));
     }
     let mut template = section(&mut document, AUTO_CREATE, template, &mut warnings);
+    if template.is_some()
+        && let Some(value) = document.get(AUTO_CREATE)?
+        && let Some(value) = value.object(AUTO_CREATE)?.get("template")
+    {
+        queue::refuse_forwards("the template", value)?;
+    }
     let mut elasticmq = section(&mut document, AWS, region_and_account, &mut warnings);
     elasticmq.storage = server::storage(&mut document).map(|it| it.to_string());
     server::warn_of_unused(&mut document, &[QUEUES, AWS, AUTO_CREATE], &mut warnings);

@@ -125,6 +125,24 @@ pub(super) fn take(
     }
 }
 
+/// Fails if a queue or a template copies or moves its messages to another queue, where they would never arrive.
+pub(super) fn refuse_forwards(subject: &str, value: &Value) -> Result<(), Note> {
+    let settings = value.object(subject).unwrap_or_default();
+    let forwards = FORWARDS
+        .iter()
+        .flat_map(|(keys, why)| keys.map(|it| (it, why)));
+    for (key, why) in forwards {
+        if let Some(value) = settings.get(key)
+            && let target = value.text(key)?
+            && !target.is_empty()
+        {
+            let what = format!("{subject}: {key} = \"{target}\" cannot be obeyed, because {why}");
+            return Err(value.location.note(what));
+        }
+    }
+    Ok(())
+}
+
 impl Definition {
     pub(super) fn read(
         subject: &str,
@@ -169,15 +187,11 @@ impl Definition {
         if let Some((key, value)) = take(&mut settings, DEAD_LETTERS, warnings) {
             definition.read_dead_letters(key, &value, warnings)?;
         }
-        for (keys, why) in FORWARDS {
-            if let Some((key, value)) = take(&mut settings, keys, warnings)
-                && let target = value.text(key)?
-                && !target.is_empty()
-            {
-                let what = format!("{key} = \"{target}\" cannot be obeyed, because {why}");
-                return Err(definition.note_at(&value.location, &what));
-            }
-        }
+        settings.retain(|key, _| {
+            !FORWARDS
+                .iter()
+                .any(|(keys, _)| keys.contains(&key.as_str()))
+        });
         if let Some(tags) = settings.remove("tags") {
             definition.read_tags(&tags, warnings)?;
         }

@@ -71,11 +71,11 @@ const SETTINGS: [Setting; 16] = [
 
 /// The first setting that asks to keep queues or messages.
 pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
-    let switches = STORAGES.map(|section| (section, "enabled", ON));
+    let switches = STORAGES.map(|section| (section, "enabled", OFF));
     let mut all = switches
         .into_iter()
-        .chain([("storage", "type", &["database"][..])]);
-    all.find_map(|(section, key, asking)| {
+        .chain([("storage", "type", &["in-memory"][..])]);
+    all.find_map(|(section, key, declining)| {
         let Ok(settings) = document.get(section) else {
             // It may refer to a property of Java. Whether it is enabled is then unknown, and no message may be lost.
             let (_, location) = document
@@ -86,7 +86,8 @@ pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
         };
         let value = settings?.object(section).ok()?.remove(key)?;
         let text = value.text(key).ok()?;
-        let is_asking = asking.iter().any(|it| it.eq_ignore_ascii_case(text));
+        // A misspelled value counts as a request, so that no message is lost.
+        let is_asking = !declining.iter().any(|it| it.eq_ignore_ascii_case(text));
         is_asking.then(|| value.location.note(format!("{section}.{key} = {text}")))
     })
 }

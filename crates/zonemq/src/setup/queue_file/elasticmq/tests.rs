@@ -148,6 +148,8 @@ fn settings_that_would_send_messages_elsewhere_are_refused_with_their_line() {
             "{error}"
         );
     }
+    let template = "auto-create-queues { enabled = true, template.copyTo = audit }";
+    assert!(parsed(template).is_err_and(|it| it.contains("cannot be obeyed")));
 }
 
 #[test]
