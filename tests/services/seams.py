@@ -25,7 +25,7 @@ from outbox import Outbox  # noqa: E402
 NEVER_RUN = {
     "app.py": "_handle_sqs_messages_request",
     "services/cloudformation/provisioners.py": r"_sqs_\w+|_sns_\w+",
-    "services/lambda_svc.py": "_poll_sqs|_run_sqs_batch",
+    "services/lambda_svc.py": "_poll_sqs|_run_sqs_batch|_route_async_failure",
     "services/sns.py": "_deliver_to_sqs",
     "services/stepfunctions.py": "_invoke_sqs_send_message|_invoke_sns_publish",
     "services/tagging.py": "_(write|remove)_(sqs|sns)",

@@ -1,5 +1,7 @@
 """Events, stacks and functions under faults, resets and chaos."""
 
+import os
+import pathlib
 import re
 import sys
 
@@ -141,3 +143,26 @@ def test_chaos_finds_the_bug_of_the_example_and_passes_its_correction(corrected,
     code, printed = under_with(["--chaos=redelivery,server-error"], *test, CORRECTED=corrected)
     assert re.search(rf"(?m)^redelivery +{verdict}", printed), printed
     assert re.search(r"(?m)^server-error +passed", printed) and code == (0 if corrected else 1)
+
+
+def test_a_function_of_an_init_script_gets_its_queue_at_the_regional_address(tmp_path):
+    common = f"""
+import os, sys
+sys.path.insert(0, {str(pathlib.Path(__file__).parent)!r})
+from application import Application
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+"""
+    (script := tmp_path / "init.py").write_text(
+        f"""{common}
+app.queue("work")
+code = "import os\\ndef handler(*_): return os.environ['QUEUE']"
+app.function("f", code, Environment={{"Variables": {{"QUEUE": app.url("work")}}}})
+"""
+    )
+    command = f"""{common}
+assert app.endpoint in app.functions.invoke(FunctionName="f")["Payload"].read().decode()
+"""
+    options = [*THREE_ZONES, "--init-scripts", script]
+    python = f"{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
+    code, printed = under_with(options, sys.executable, "-c", command, PATH=python)
+    assert code == 0, printed

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import subprocess
+import urllib.request
 
 import pytest
 from application import FORWARD, PROGRAM, Application, Server, arn_of, eventually, resource
@@ -197,6 +198,72 @@ def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_desti
     (failure,) = app.events_in("failed")
     assert failure["requestPayload"]["Records"][0]["Sns"]["Message"] == "17"
     assert "the function reader has failed: ValueError: no card" in server.new_warnings()[-1]
+
+
+def test_the_function_of_a_stack_delivers_its_results_and_its_dead_letters(server, app):
+    settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+    code = {"ZipFile": "def handler(event, context): return 6 // event"}
+    letters = {"TargetArn": app.queue("failed")}
+    function = resource(
+        "Lambda::Function", FunctionName="f", Code=code, DeadLetterConfig=letters, **settings
+    )
+    calls = resource(
+        "Lambda::EventInvokeConfig",
+        FunctionName={"Ref": "F"},
+        Qualifier="$LATEST",
+        MaximumRetryAttempts=1,
+        DestinationConfig={"OnSuccess": {"Destination": app.queue("results")}},
+    )
+    app.deploy({"F": function, "Calls": calls})
+    for number in "20":
+        app.functions.invoke(FunctionName="f", InvocationType="Event", Payload=number)
+    assert [it["responsePayload"] for it in app.events_in("results")] == [3]
+    failed = {"QueueUrl": app.url("failed"), "MessageAttributeNames": ["All"]}
+    (letter,) = eventually(lambda: app.sqs.receive_message(**failed).get("Messages"))
+    assert letter["Body"] == "0"
+    assert "zero" in letter["MessageAttributes"]["ErrorMessage"]["StringValue"]
+    assert len(server.new_warnings()) == 2
+
+
+def test_apis_in_openapi_reach_a_queue_and_a_function(server, app):
+    def api(kind, integration, **others):
+        paths = {"/orders": {"post": {"x-amazon-apigateway-integration": integration}}}
+        return resource(
+            kind, Body={"openapi": "3.0.1", "info": {"title": "shop"}, "paths": paths}, **others
+        )
+
+    account = app.queue("work").split(":")[4]
+    form = {"integration.request.header.Content-Type": "'application/x-www-form-urlencoded'"}
+    to_queue = {
+        "type": "aws",
+        "httpMethod": "POST",
+        "uri": f"arn:aws:apigateway:us-east-1:sqs:path/{account}/work",
+        "requestParameters": form,
+        "requestTemplates": {"application/json": "Action=SendMessage&MessageBody=$input.body"},
+        "responses": {"default": {"statusCode": "200"}},
+    }
+    function = app.function("echo", "def handler(event, context): return event['routeKey']")
+    uri = f"arn:aws:apigateway:us-east-1:lambda:path/2015-03-31/functions/{function}/invocations"
+    resources = {
+        "Rest": api("ApiGateway::RestApi", to_queue),
+        "Ready": resource("ApiGateway::Deployment", RestApiId={"Ref": "Rest"}, StageName="p"),
+        "Http": api("ApiGatewayV2::Api", {"type": "aws_proxy", "uri": uri}),
+        "Stage": resource("ApiGatewayV2::Stage", ApiId={"Ref": "Http"}, StageName="p"),
+    }
+    ids = app.deploy(resources, Outputs={it: {"Value": {"Ref": it}} for it in ("Rest", "Http")})
+
+    def post(name):
+        url = f"{app.endpoint}/_aws/execute-api/{ids[name]}/p/orders"
+        request = urllib.request.Request(url, b"17", {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request) as response:
+            return response.read().decode()
+
+    post("Rest")
+    assert app.events_in("work") == [17]
+    assert "POST /orders" in post("Http")
+    sends = api("ApiGatewayV2::Api", {"type": "aws_proxy", "integrationSubtype": "SQS-SendMessage"})
+    assert "REST APIs" in app.fails_to_deploy({"Http": sends}, stack="other")
+    assert len(server.new_warnings()) == 1
 
 
 def test_each_message_of_a_burst_reaches_the_function_behind_its_topic(app):

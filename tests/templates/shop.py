@@ -99,6 +99,7 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         shop, count = Shop(sys.argv[1], os.environ["AWS_ENDPOINT_URL"], folder), int(sys.argv[2])
         shop.deploy()
+    eventually(shop.is_idle)
     for number in range(count):
         shop.upload(str(number))
         time.sleep(0.1)

@@ -78,5 +78,4 @@ def test_no_upload_is_lost_with_a_zone_and_the_account_counts_each(zone, tool, t
         printed
     )
     counts = re.search(r"Messages delivered: (\d+)\..* repeated send: (\d+)\.", printed)
-    # The bucket has sent a test event too.
-    assert int(counts[1]) - int(counts[2]) == 121, printed
+    assert int(counts[1]) - int(counts[2]) == 120, printed

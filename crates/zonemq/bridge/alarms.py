@@ -75,6 +75,8 @@ class Alarms:
         properties = as_plain_alarm(properties)
         if properties.get("Namespace") == NAMESPACE:
             self._read(properties)
+        elif properties.get("Namespace") == "AWS/SNS":
+            self._lines.warn("an alarm on a topic is left without data: only queues have metrics")
         return proceed(properties)
 
     def _start(self, cloudwatch: Any) -> None:

@@ -170,7 +170,10 @@ class Zonemq:
         from botocore.session import Session  # noqa: PLC0415
 
         has_messages = "message" in call.operation or "publish" in call.operation
-        agent = AGENT_OF_MESSAGES if has_messages else AGENT_OF_SETTINGS
+        # A bucket sends this during its deployment, which must not use up a scenario.
+        body = call.parameters.get("MessageBody") or call.parameters.get("Message") or ""
+        is_of_deployment = not has_messages or '"s3:TestEvent"' in str(body)
+        agent = AGENT_OF_SETTINGS if is_of_deployment else AGENT_OF_MESSAGES
         identity = (url, call.scope, call.service, agent, timeout)
         with self._creating:
             if identity not in self._clients:

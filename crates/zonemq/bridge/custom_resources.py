@@ -8,15 +8,18 @@ from patches import Patches, service
 from stacks import Created
 
 MODULE = "cloudformation.custom_resource"
-# The CDK's function for this needs the SDK for Node.js, and MiniStack deletes full buckets anyway.
-EMPTIES_BUCKET = "Custom::S3AutoDeleteObjects"
+# The CDK's functions for these need the SDK for Node.js, and have no effect that matters here:
+# MiniStack deletes full buckets anyway, and creates the log group of a function at its first call.
+WITHOUT_EFFECT = ("Custom::S3AutoDeleteObjects", "Custom::LogRetention")
 
 
 def install(patches: Patches) -> None:
     @patches.replace(f"services.{MODULE}", "invoke_custom_resource")
     def invoke(original: Callable[..., Created], *request: Any, **named: Any) -> Created:
-        _, logical_id, _, _, _, kind = request
-        return (logical_id, {}) if kind == EMPTIES_BUCKET else original(*request, **named)
+        _, logical_id, properties, _, _, kind = request
+        if kind in WITHOUT_EFFECT:
+            return logical_id, {"LogGroupName": properties.get("LogGroupName")}
+        return original(*request, **named)
 
     @patches.replace("services.lambda_svc", "_execute_function_with_config_scope")
     def fail_at_once(run: Callable[..., Json], function: Json, event: Any) -> Json:

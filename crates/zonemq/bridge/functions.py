@@ -4,17 +4,17 @@ import asyncio
 import contextvars
 import json
 import os
+import re
 import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-from ministack.core.responses import request_scope
-
 import runtimes
-from client import Json, Scope, Zonemq
+from async_calls import AsyncCalls, find
+from client import Json, Zonemq
 from gate import Response
 from lines import Lines
-from patches import Patches, imported_service, service
+from patches import Patches, imported_service
 
 # Each call is a process. Further messages wait in zonemq.
 CALLS_OF_TOPICS_AT_ONCE = 8
@@ -23,18 +23,6 @@ SLOT_TIMEOUT_SECONDS = 10
 
 # Whether the caller shows an error itself, as a trigger does.
 IS_ERROR_REPORTED = contextvars.ContextVar("the error is reported", default=False)
-# What to do when the first attempt of an asynchronous call has ended.
-AFTER_FIRST_ATTEMPT = contextvars.ContextVar[list[Callable[[], object]] | None](
-    "after the first attempt", default=None
-)
-
-
-def find(arn: str) -> Json | None:
-    """The record with which MiniStack runs the function, version or alias."""
-    functions = service("lambda_svc")
-    with request_scope(*Scope.of(arn)):
-        function, config, _ = functions._get_func_record_for_ref(arn)
-    return functions._execution_record_for_config(function, config) if function else None
 
 
 def topic_event(subscription: str, envelope: Json) -> Json:
@@ -50,11 +38,10 @@ def topic_event(subscription: str, envelope: Json) -> Json:
 
 
 class Functions:
-    def __init__(self, patches: Patches, zonemq: Zonemq, lines: Lines) -> None:
-        self._zonemq, self._lines = zonemq, lines
+    def __init__(self, patches: Patches, zonemq: Zonemq, calls: AsyncCalls, lines: Lines) -> None:
+        self._zonemq, self._calls, self._lines = zonemq, calls, lines
         self._slots = asyncio.Semaphore(CALLS_OF_TOPICS_AT_ONCE)
         patches.replace("services.lambda_svc", "_execute_function_dispatch")(self._dispatch)
-        patches.replace("services.lambda_svc", "_execute_function")(self._execute)
         patches.replace("core.lambda_runtime", "execution_credentials")(self._credentials)
 
     def _dispatch(self, run: Callable[..., Json], function: Json, config: Json, *call: Any) -> Json:
@@ -65,13 +52,6 @@ class Functions:
                 error = f"{error.get('errorType', 'Error')}: {error['errorMessage']}"
             self._lines.warn(f"the function {config['FunctionName']} has failed: {error}")
         return result
-
-    def _execute(self, run: Callable[..., Json], function: Json, event: Json) -> Json:
-        try:
-            return run(function, event)
-        finally:
-            if waiting := AFTER_FIRST_ATTEMPT.get():
-                waiting.pop()()
 
     def _credentials(self, original: Callable[[Json], Json], config: Json) -> Json:
         """A cluster that requires signatures knows no roles, so its functions get its key."""
@@ -86,9 +66,15 @@ class Functions:
         os.environ.update(AWS_ENDPOINT_URL=url, GATEWAY_PORT=port)
         if resources := imported_service("cloudformation.custom_resource"):
             resources._PORT = port
-        if imported_service("lambda_svc"):
+        if functions := imported_service("lambda_svc"):
             from ministack.core import lambda_runtime  # noqa: PLC0415
 
+            # The stacks of init scripts have given their functions the URLs of queues at one node.
+            of_node = "|".join(re.escape(it) for it in self._zonemq.nodes)
+            for function in functions._functions.all_values():
+                variables = (function["config"].get("Environment") or {}).get("Variables") or {}
+                for name, value in variables.items():
+                    variables[name] = re.sub(rf"(?:{of_node})\b", url, str(value))
             # The functions that init scripts have called still run, with the old address.
             await asyncio.to_thread(lambda_runtime.reset)
         return Response.of(200, {})
@@ -102,9 +88,9 @@ class Functions:
             return Response.of(404, {"message": f"there is no function {arn}"})
         try:
             await asyncio.wait_for(self._slots.acquire(), SLOT_TIMEOUT_SECONDS)
-        except TimeoutError:
+        # In Python 3.10, this is not the built-in error.
+        except asyncio.TimeoutError:  # noqa: UP041
             return Response.of(429, {"message": "all functions are busy"})
         loop = asyncio.get_running_loop()
-        AFTER_FIRST_ATTEMPT.set([lambda: loop.call_soon_threadsafe(self._slots.release)])
-        service("lambda_svc").invoke_async_with_retry(function, event)
+        self._calls.start(function, event, lambda: loop.call_soon_threadsafe(self._slots.release))
         return Response.of(202, {})

@@ -15,6 +15,7 @@ from ministack.core.concurrency import run_reentrant
 from ministack.core.responses import error_response_json
 
 import functions
+from async_calls import find
 from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
 from gate import Response
 from patches import Patches, imported_service, service
@@ -65,9 +66,7 @@ def check_settings(mapping: Json) -> None:
 
 def settings_of_trigger(mapping: Json) -> Json | None:
     """`None` if its function must not be called."""
-    function = (
-        is_of_queue(mapping) and mapping["Enabled"] and functions.find(mapping["FunctionArn"])
-    )
+    function = is_of_queue(mapping) and mapping["Enabled"] and find(mapping["FunctionArn"])
     if not function:
         return None
     given = DEFAULTS | mapping
@@ -104,7 +103,7 @@ class Mappings:
     def _check(self, given: Json) -> None:
         mapping, arn = DEFAULTS | given, given["EventSourceArn"]
         check_settings(mapping)
-        if not (function := functions.find(mapping.get("FunctionName", ""))):
+        if not (function := find(mapping.get("FunctionName", ""))):
             raise ValueError(f"Function not found: {mapping.get('FunctionName')}")
         if not is_true(mapping["Enabled"]):
             return
@@ -182,7 +181,7 @@ class Mappings:
 
     async def invoke(self, uuid: str, _headers: Json, body: bytes) -> Response:
         mapping = self._records.get(uuid)
-        if not (mapping and (function := functions.find(mapping["FunctionArn"]))):
+        if not (mapping and (function := find(mapping["FunctionArn"]))):
             return Response.of(404, {"message": "the function or its mapping is gone"})
         response: Response = await run_reentrant(self._run, mapping, function, json.loads(body))
         return response

@@ -47,8 +47,8 @@ class Outbox:
         message = {"QueueUrl": url_of_queue(queue_arn), "MessageBody": body, **parameters}
         self.post(queue_arn, Call(Scope.of(queue_arn), "sqs", "send_message", message))
 
-    def publish(self, topic_arn: str, message: str, subject: str = "") -> None:
-        parameters = {"TopicArn": topic_arn, "Message": message}
+    def publish(self, topic_arn: str, message: str, subject: str = "", **others: object) -> None:
+        parameters = {"TopicArn": topic_arn, "Message": message, **others}
         parameters |= {"Subject": subject} if subject else {}
         self.post(topic_arn, Call(Scope.of(topic_arn), "sns", "publish", parameters))
 

@@ -9,6 +9,7 @@ from typing import Any
 from hypercorn.asyncio import serve
 from hypercorn.config import Config
 
+import apis
 import custom_resources
 import events
 import pipe_targets
@@ -20,6 +21,7 @@ import stand_ins
 import tasks
 import views
 from alarms import Alarms
+from async_calls import AsyncCalls
 from client import Json, Zonemq
 from functions import Functions
 from gate import Gate, Response, Route
@@ -44,26 +46,37 @@ async def mark_unless_offered(dispatch: Callable[..., Awaitable[Any]], *request:
     return status, headers, body
 
 
-async def run(settings: Json, listener: int, lines: Lines) -> None:
-    """Returns after SIGTERM."""
-    logging.basicConfig(level=logging.WARNING, handlers=[lines])
-    patches, zonemq = Patches(), Zonemq(settings)
-    outbox, types = Outbox(zonemq, lines), stacks.ResourceTypes(patches)
+def install_adapters(
+    patches: Patches, zonemq: Zonemq, outbox: Outbox, lines: Lines
+) -> tuple[Functions, Mappings]:
+    """Returns those that serve paths."""
+    types = stacks.ResourceTypes(patches)
     stand_ins.install(patches, zonemq, outbox, lines)
     views.install(patches, zonemq)
     events.install(patches, zonemq, outbox)
     tasks.install(patches, zonemq)
     pipe_targets.install(patches, types, outbox)
-    stacks.install(patches, types, zonemq)
+    stacks.install(patches, zonemq)
+    apis.install(patches, types)
     stack_queues.install(types, zonemq)
     stack_topics.install(types, zonemq, lines)
     custom_resources.install(patches)
     runtimes.install(patches)
     Alarms(patches, types, zonemq, lines)
-    functions, mappings = Functions(patches, zonemq, lines), Mappings(patches, types, zonemq)
+    functions = Functions(patches, zonemq, AsyncCalls(patches, types, outbox, lines), lines)
+    mappings = Mappings(patches, types, zonemq)
     # zonemq runs the init scripts, and MiniStack has no setting to leave them out.
     patches.replace("app", "_collect_scripts")(lambda *_: [])
     patches.replace("app", "_dispatch_service_request")(mark_unless_offered)
+    return functions, mappings
+
+
+async def run(settings: Json, listener: int, lines: Lines) -> None:
+    """Returns after SIGTERM."""
+    logging.basicConfig(level=logging.WARNING, handlers=[lines])
+    patches, zonemq = Patches(), Zonemq(settings)
+    outbox = Outbox(zonemq, lines)
+    functions, mappings = install_adapters(patches, zonemq, outbox, lines)
     state = settings["state"] and State(settings["state"], settings["version"], patches, lines)
     from ministack import app  # noqa: PLC0415
 

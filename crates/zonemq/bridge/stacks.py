@@ -70,8 +70,8 @@ class ResourceTypes:
                 handlers["create"] = lambda logical_id, properties, stack: step(
                     properties, lambda it: create(logical_id, it, stack)
                 )
-                handlers["update"] = lambda physical_id, old, new, *stack: step(
-                    new, lambda it: update(physical_id, old, it, *stack)
+                handlers["update"] = lambda physical_id, old, new, *stack, **named: step(
+                    new, lambda it: update(physical_id, old, it, *stack, **named)
                 )
 
             return step
@@ -129,13 +129,7 @@ def with_callers_host(zonemq: Zonemq, handle: Callable[..., Awaitable[Any]]) -> 
     return rewritten
 
 
-def install(patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
+def install(patches: Patches, zonemq: Zonemq) -> None:
     @patches.after_import("services.cloudformation")
     def rewrite_urls(cloudformation: Any) -> None:
         cloudformation.handle_request = with_callers_host(zonemq, cloudformation.handle_request)
-
-    @types.around("AWS::ApiGatewayV2::Integration")
-    def refuse_queues(properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        if properties.get("IntegrationSubtype", "").startswith("SQS-"):
-            raise ValueError("MiniStack's HTTP APIs cannot call queues, but its REST APIs can")
-        return proceed(properties)

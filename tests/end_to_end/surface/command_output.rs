@@ -48,6 +48,7 @@ const FAULTS: &[(&str, &str)] = &[
         "fault throttle-disk leader --bytes-per-second 1000000 --dry-run --json",
     ),
     (INJECT, "fault chaos duplicate --dry-run --json"),
+    (INJECT, "fault fail-service s3 --dry-run --json"),
     (INJECT, "fault full-disk leader --dry-run --json"),
     (INJECT, "fault clients-only leader --dry-run --json"),
     (INJECT, "fault disk-full leader --dry-run --json"),

@@ -51,6 +51,8 @@ macro_rules! sources {
 }
 const SOURCES: &[(&str, &str)] = sources![
     "alarms.py",
+    "apis.py",
+    "async_calls.py",
     "client.py",
     "custom_resources.py",
     "events.py",

@@ -1,0 +1,71 @@
+"""The APIs that SAM describes in OpenAPI, of which MiniStack reads only a part."""
+
+from collections.abc import Callable
+from typing import Any
+
+from client import Json
+from patches import Patches, service
+from stacks import Created, ResourceTypes
+
+INTEGRATION = "x-amazon-apigateway-integration"
+ANY_METHOD = "x-amazon-apigateway-any-method"
+
+
+def refuse_queues(subtype: str) -> None:
+    if subtype.startswith("SQS-"):
+        raise ValueError("MiniStack's HTTP APIs cannot call queues, but its REST APIs can")
+
+
+def routes_in(body: Json) -> dict[str, Json]:
+    """The integration of each route of an HTTP API."""
+    routes = {}
+    for path, operations in (body.get("paths") or {}).items():
+        for method, operation in operations.items():
+            if isinstance(operation, dict) and INTEGRATION in operation:
+                verb = "ANY" if method == ANY_METHOD else method.upper()
+                key = "$default" if path.lstrip("/") == "$default" else f"{verb} {path}"
+                routes[key] = operation[INTEGRATION]
+    return routes
+
+
+def install(patches: Patches, types: ResourceTypes) -> None:
+    @patches.replace("services.apigateway_v1", "_import_operation")
+    def with_templates(original: Callable[..., None], *operation: Any, **named: Any) -> None:
+        """Without its templates and responses, an integration cannot send to a queue."""
+        original(*operation, **named)
+        *method, given = operation[:4]
+        if integration := (given or {}).get(INTEGRATION):
+            apis = service("apigateway_v1")
+            names = integration.keys() & {"type", "passthroughBehavior"}
+            texts = {it: integration[it].upper() for it in names}
+            apis._put_integration(*method, integration | texts)
+            for pattern, response in integration.get("responses", {}).items():
+                selected = response | {"selectionPattern": "" if pattern == "default" else pattern}
+                apis._put_method_response(*method, str(response["statusCode"]), {})
+                apis._put_integration_response(*method, str(response["statusCode"]), selected)
+
+    @types.around("AWS::ApiGatewayV2::Integration")
+    def check(properties: Json, proceed: Callable[[Json], Created]) -> Created:
+        refuse_queues(properties.get("IntegrationSubtype", ""))
+        return proceed(properties)
+
+    @types.around("AWS::ApiGatewayV2::Api")
+    def with_routes(properties: Json, proceed: Callable[[Json], Created]) -> Created:
+        routes = routes_in(properties.get("Body") or {})
+        for integration in routes.values():
+            refuse_queues(integration.get("integrationSubtype", ""))
+        created = proceed(properties)
+        apis, provisioners = service("apigateway"), service("cloudformation.provisioners")
+        if routes:
+            apis._routes[created[0]], apis._integrations[created[0]] = {}, {}
+        for key, it in routes.items():
+            integration = {
+                "ApiId": created[0],
+                "IntegrationType": it.get("type", "").upper(),
+                "IntegrationUri": it.get("uri", ""),
+                "PayloadFormatVersion": str(it.get("payloadFormatVersion", "2.0")),
+            }
+            target, _ = provisioners._apigw_v2_integration_create(key, integration, "")
+            route = {"ApiId": created[0], "RouteKey": key, "Target": f"integrations/{target}"}
+            provisioners._apigw_v2_route_create(key, route, "")
+        return created
