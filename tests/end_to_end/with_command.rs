@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 use zonemq_tests::binary;
+use zonemq_tests::cluster::TestCluster;
 
 const GONE_WITHIN: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -212,8 +213,13 @@ fn aws_that_calls_the_next_one_in_path_does_not_find_a_wrapper_again() {
         std::fs::write(&file, format!("#!/bin/sh\n{text}\n")).expect("writable");
         std::fs::set_permissions(file, PermissionsExt::from_mode(0o755)).expect("it is ours");
     }
-    let words = "--init-scripts init.sh --other-services http://127.0.0.1:1 -- aws --version";
-    let mut command = with(temporary.path(), &binary::words(words));
+    // The script waits until any server responds there.
+    let emulator = TestCluster::start_with(&["--zones", "a"]);
+    let words = format!(
+        "--init-scripts init.sh --other-services http://{} -- aws --version",
+        emulator.api(1)
+    );
+    let mut command = with(temporary.path(), &binary::words(&words));
     command.env(
         "PATH",
         std::env::join_paths([shims.path(), system.path()]).expect("paths"),
