@@ -51,6 +51,8 @@ impl Default for RulesVersion {
 impl RulesVersion {
     /// The rules of a state that does not name any.
     pub const FIRST: RulesVersion = RulesVersion(1);
+    /// The rules of the last release. Entries of earlier rules are replayed, but no request is served under them.
+    pub const OLDEST_SERVED: RulesVersion = RulesVersion(16);
     /// The newest rules that this build supports. The simulator's build has an additional version, so that raising
     /// the rules can be tested.
     pub const NEWEST: RulesVersion = RulesVersion(RELEASED + RULES_OF_SIMULATION);

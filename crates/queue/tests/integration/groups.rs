@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use zonemq_queue::channels::{Delivery, GroupCommand};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Event, Outcome, Reply};
@@ -16,6 +17,14 @@ use zonemq_queue::topics::subscription::{DeliveryFormat, SubscriptionOptions};
 pub(crate) struct Groups {
     pub(crate) directory: Directory,
     pub(crate) by_number: BTreeMap<GroupId, LoggedState>,
+    pub(crate) log: Vec<Entry>,
+}
+
+/// What has happened to a group. Recorded logs have this encoding.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Entry {
+    Found(GroupId),
+    Apply(GroupId, Batch),
 }
 
 impl Groups {
@@ -25,6 +34,7 @@ impl Groups {
         let mut groups = Groups {
             directory,
             by_number: BTreeMap::new(),
+            log: Vec::new(),
         };
         for group in groups.directory.groups() {
             groups.found(rules, group);
@@ -35,6 +45,7 @@ impl Groups {
     /// Starts a group without data.
     pub(crate) fn found(&mut self, rules: RulesVersion, group: GroupId) {
         self.by_number.insert(group, LoggedState::new(rules));
+        self.log.push(Entry::Found(group));
         let directory = self.directory.clone();
         let command = Command::Group(Box::new(GroupCommand::SetDirectory { group, directory }));
         self.apply(group, Millis(0), (0, 0), command).0.unwrap();
@@ -81,6 +92,7 @@ impl Groups {
             requests: vec![request],
         };
         let (mut replies, events) = self.by_number.get_mut(&group).unwrap().apply(&batch);
+        self.log.push(Entry::Apply(group, batch));
         (replies.pop().expect("one request, one reply"), events)
     }
 

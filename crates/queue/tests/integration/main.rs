@@ -8,6 +8,8 @@ mod group_bootstrap;
 mod groups;
 mod pending_changes;
 mod receive_size;
+mod replay;
+mod replay_cases;
 mod script_arguments;
 mod script_events;
 mod scripts;

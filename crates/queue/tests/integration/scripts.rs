@@ -25,7 +25,7 @@ use zonemq_queue::state::{Readiness, State};
 use zonemq_queue::testing::queue_key;
 use zonemq_queue::time::{Millis, Seconds};
 
-use crate::groups::Groups;
+use crate::groups::{Entry, Groups};
 use crate::script_arguments::{
     changes, cooldown, flag, message, messages, number, queue, text, topic_command,
 };
@@ -37,6 +37,20 @@ fn scripted_commands_produce_the_recorded_output() {
         let mut script = Script::new();
         file.run(|step| Ok::<_, Infallible>(script.step(step)));
     });
+}
+
+/// The entries of each script, by its name.
+pub(crate) fn logs() -> Vec<(String, Vec<Entry>)> {
+    let files = std::fs::read_dir("tests/rules").unwrap();
+    let logs = files.map(|file| {
+        let (path, mut script) = (file.unwrap().path(), Script::new());
+        walk(path.to_str().unwrap(), |file| {
+            file.run(|step| Ok::<_, Infallible>(script.step(step)));
+        });
+        let name = path.file_stem().unwrap().display().to_string();
+        (name, script.groups.log)
+    });
+    logs.collect()
 }
 
 /// Executes the steps of one script.
