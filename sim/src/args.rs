@@ -282,8 +282,6 @@ pub(crate) enum GroupCheck {
     OtherCluster,
     /// A spread queue fills all nodes alike through one address
     Balance,
-    /// FIFO order holds through an upgrade from rules 12
-    UpgradeOrder,
 }
 
 /// Planted bugs.

@@ -2,12 +2,11 @@
 
 import json
 import os
-import threading
 
 import pytest
 
 from nodes import FAR, FIRST, JOINED, eventually
-from queues import Sources, bodies, fifo_queue, fifo_topic, final_answer, owned_by
+from queues import Sources, bodies, fifo_queue, fifo_topic, owned_by
 
 
 def in_order(messages):
@@ -25,7 +24,7 @@ def in_hand_over(start):
     queue.send("before", kept)
     queue.spread()
     cluster.program = os.environ["ZONEMQ_BIN"]
-    cluster.options["raise-rules"] = "now"
+    cluster.options["raise-rules"] = "never"
     return cluster, queue, {kept: ["before"]}
 
 
@@ -57,42 +56,3 @@ def test_an_upgrade_keeps_a_hand_over_and_the_messages_in_channels(start, end):
         earlier.append(f"after-{group}")
         topic.send(earlier[-1], group)
     assert in_order(queue.drain(at_least=35)) == sent
-
-
-def test_a_rolling_upgrade_during_a_hand_over_keeps_all_messages_in_order(start, threads):
-    cluster, queue, sent = in_hand_over(start)
-    topic, has_ended = fifo_topic(cluster, 3, queue), threading.Event()
-    sent |= {owned_by(cluster, it): [] for it in (1, 2, 3, 4)}
-    # The earlier release lets a send overtake a publish, so each message group has one way.
-    ways = {
-        group: [(topic if at % 3 else queue).through(node=it) for it in (1, 5)]
-        for at, group in enumerate(sent)
-    }
-    stopped = set()
-
-    def send():
-        while not has_ended.is_set():
-            for group, earlier in sent.items():
-                body = f"{group}-{len(earlier)}"
-                assert final_answer(ways[group][1 in stopped].send, body, group) == "200"
-                earlier.append(body)
-
-    def until_more_are_sent():
-        wanted = sum(map(len, sent.values())) + 20
-        eventually(lambda: sender.done() or sum(map(len, sent.values())) >= wanted)
-
-    sender = threads.submit(send)
-    try:
-        for node in cluster.nodes:
-            stopped.add(node)
-            until_more_are_sent()
-            cluster.stop([node])
-            until_more_are_sent()
-            cluster.start([node])
-            stopped.remove(node)
-        until_raised(cluster)
-        until_more_are_sent()
-    finally:
-        has_ended.set()
-        sender.result()
-    assert in_order(queue.drain(at_least=sum(map(len, sent.values())))) == sent

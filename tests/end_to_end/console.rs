@@ -309,15 +309,6 @@ async fn console_forwards_only_valid_sqs_calls_to_the_chosen_node() {
     let lessons = cluster.get_json(1, "/console/lessons").await;
     let lessons = lessons["lessons"].as_array().expect("a list");
     assert_eq!(lessons.len(), 20);
-    let steps = lessons.iter().filter_map(|it| it["steps"].as_array());
-    let acts = steps.flatten().map(|step| &step["act"]);
-    for act in acts.filter(|act| act.get("fault").is_some()) {
-        let who = match act["fault"]["kind"].as_str() {
-            Some("lose_answers") => &json!("leader"),
-            _ => &act["fault"]["who"],
-        };
-        assert_eq!(act["who"], *who, "the act names the target of its fault");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,16 +3,18 @@
 //! Its own program wrote the folders in `tests/earlier-data`, since format 15 with a backup file, and
 //! `scripts/record-data` says with which requests: `early` messages are in snapshots, and `late` ones only in the log.
 
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message, QueueAttributeName};
 use tempfile::TempDir;
-use zonemq_tests::binary;
+use zonemq_tests::client::connect_with_retries;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Counts, Queue, bodies};
 use zonemq_tests::raw_http::Api;
+use zonemq_tests::{binary, wait, web};
 
 /// The first formats with topics, and with spread queues, that were released.
 const WITH_TOPICS: u32 = 9;
@@ -67,6 +69,78 @@ async fn data_of_format_18_opens_whole() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_of_format_18_is_restored_whole() {
     check_backup(&unpack(18), "recorded.backup", 18).await;
+}
+
+/// The switch to the oldest served rules cannot wait for a node that may be gone for good.
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_old_rules_is_served_without_one_node_and_without_permission_to_raise_them() {
+    for format in [1, 9, 11, 14, 15, 16] {
+        let home = unpack(format);
+        let nodes = TwoNodes::start(&home.path().join("data"));
+        // The first request to each queue may meet an election.
+        let queue = |name: &str| Queue {
+            client: connect_with_retries(nodes.api),
+            url: format!("http://{}/000000000000/{name}", nodes.api),
+        };
+        nodes.until_healthy().await;
+        order_and_deduplication_are_kept(&queue("jobs.fifo")).await;
+        attributes_of_messages_are_kept(&queue("wide")).await;
+        let status = web::get(format!("http://{}/admin/status", nodes.api)).await;
+        let status = status.expect("a response").text().await.expect("a text");
+        assert!(status.contains(r#""rules":16,"#), "{format}: {status}");
+    }
+}
+
+/// The first two nodes of a local cluster of three.
+struct TwoNodes {
+    api: SocketAddr,
+    processes: [Child; 2],
+}
+
+impl TwoNodes {
+    fn start(data: &Path) -> TwoNodes {
+        let file = std::fs::read(data.join("cluster.json")).expect("a local cluster");
+        let cluster: serde_json::Value = serde_json::from_slice(&file).expect("JSON");
+        let free = [(); 6].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
+        let at = free.map(|it| it.local_addr().expect("an address"));
+        let members = format!(
+            "1=a@{}/{},2=b@{}/{},3=c@{}/{}",
+            at[0], at[1], at[2], at[3], at[4], at[5]
+        );
+        let processes = [1, 2].map(|id| {
+            let words = format!("node --id {id} --data n{id} --raise-rules never");
+            let mut node = binary::command();
+            node.args(binary::words(&words))
+                .args(["--cluster", cluster["cluster"].as_str().expect("a name")])
+                .env("ZONEMQ_MEMBERS", &members);
+            if data.join("cluster.key").exists() {
+                node.args(["--cluster-key", "cluster.key"]);
+            }
+            node.current_dir(data).stderr(Stdio::null());
+            node.spawn().expect("it starts")
+        });
+        TwoNodes {
+            api: at[0],
+            processes,
+        }
+    }
+
+    async fn until_healthy(&self) {
+        let is_healthy = async || {
+            let response = web::get(format!("http://{}/health", self.api)).await;
+            response.is_ok_and(|it| it.status().is_success())
+        };
+        wait::until("the node is healthy", is_healthy).await;
+    }
+}
+
+impl Drop for TwoNodes {
+    fn drop(&mut self) {
+        for process in &mut self.processes {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+    }
 }
 
 fn unpack(format: u32) -> TempDir {

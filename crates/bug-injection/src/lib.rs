@@ -81,8 +81,6 @@ bugs! {
     RouterMixesClusters = "router-mixes-clusters",
     /// Sends to a spread queue prefer the nearest partitions, however full their nodes are.
     NearestPartitionFills = "nearest-partition-fills",
-    /// After an upgrade, FIFO messages go straight to their partition while their home still forwards earlier ones.
-    UpgradeOvertakesHome = "upgrade-overtakes-home",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.
     RepairNotKept = "mended-not-kept",
     /// A vote is sent before it is durable: a restarted node can vote twice in one term.

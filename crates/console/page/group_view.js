@@ -27,7 +27,7 @@ let shown = 0;
 // The nodes of a queue group, in the form that those of the cluster's own group have in the picture.
 let replicas = null;
 
-// A node of an earlier release responds with the log of another group.
+// A response can arrive after another group was chosen.
 const asInPicture = ({ seen: log, ...node }) => ({
   ...node,
   seen: log?.group === shown ? { ...log, id: node.id, log } : null,

@@ -81,11 +81,6 @@ export async function askToEdit(queue, message, done) {
     notes.push("A consumer has it now, and may process it as well.");
   if (message.envelope !== undefined)
     notes.push("The copy has the envelope of the original, but no signature.");
-  // A node of an earlier release does not tell the envelope.
-  else if (message.topic_arn !== undefined)
-    notes.push(
-      "The original is received in the envelope of its topic. The copy is only this body.",
-    );
   ask(
     `Edit and send to ${target.name}`,
     [

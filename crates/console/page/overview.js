@@ -118,7 +118,7 @@ function stateOfTopic({ group, subscribers, published }) {
 function ofTopic(topic) {
   const [state, look] = stateOfTopic(topic);
   const waiting = topic.subscribers.reduce((sum, it) => sum + it.waiting, 0);
-  // A leader of an earlier release has no rates.
+  // A topic has no rates while its leader is missing.
   const rates = [topic.published_per_second, topic.delivered_per_second].map((it) =>
     it === undefined ? "" : rate(it),
   );
@@ -228,7 +228,7 @@ async function ask() {
   const [queues, topics, { functions }] = await Promise.all([
     get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
     get("/admin/topics?partial=true"),
-    // Behind a load balancer, a node of an earlier release may answer.
+    // The queues are of use even without their functions.
     get("/admin/functions").catch(() => ({ functions: [] })),
   ]);
   return { queues, topics, functions, search };

@@ -68,7 +68,6 @@ function showReport(report) {
     say(count, counts[at]);
   const isTold = queue.reason === "" || ["dead_letters", "unavailable"].includes(queue.condition);
   const outage = partitionOutage(queue);
-  // A node of an earlier release gives another reason.
   if (outage !== null)
     say(
       byId("queue-reason"),

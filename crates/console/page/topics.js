@@ -34,7 +34,7 @@ const list = new Poll(
 );
 const said = (work) => attempt(byId("topic-said"), work).then(() => list.now());
 
-// A leader of an earlier release counts nothing.
+// A topic has no counts while its leader is missing.
 const countOf = (number) => number?.toLocaleString("en") ?? "–";
 
 function drawList() {

@@ -19,7 +19,7 @@ export type Objection =
   | { reason: "newer-log"; last: number; last_term: number }
   | { reason: "by-rule" | "hears-leader" | "leads" | "is-candidate" | "lacks-previous" };
 
-/** One of these keys is present. Nodes of earlier releases leave out the optional fields. */
+/** One of these keys is present. */
 export interface RpcSummary {
   Entries?: { term: number; from: number; count: number; committed: number; previous_term?: number };
   Candidate?: { term: number; last: number; last_term?: number };

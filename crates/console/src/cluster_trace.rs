@@ -71,7 +71,6 @@ pub(crate) async fn everywhere(
 /// The events that all nodes have recorded while they led, and since when they are complete.
 fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
-    // Earlier releases record none.
     let events =
         |trace: &Value| serde_json::from_value::<Vec<TimelineEvent>>(trace["life"].clone());
     let life = traces().filter_map(|it| events(it).ok()).flatten();
@@ -113,8 +112,6 @@ mod tests {
                 3,
                 Some(json!({"life": [event(1, "sent")], "life_since_millis": 1})),
             ),
-            // An earlier release.
-            node(4, Some(json!({}))),
         ];
         let (life, since) = merged_timeline(&nodes);
         let actual: Vec<&str> = life.iter().map(|event| event.event.as_str()).collect();

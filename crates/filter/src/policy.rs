@@ -120,13 +120,6 @@ impl FilterPolicy {
         self.comparisons
     }
 
-    /// Whether the policy has rules that earlier releases cannot parse: `wildcard`, `equals-ignore-case` within
-    /// `prefix` or `suffix`, or any match type within `anything-but` other than a single `prefix`.
-    pub fn is_extended(&self) -> bool {
-        let mut keys = self.combinations.iter().flatten();
-        keys.any(|key| key.rules.iter().any(Rule::is_extended))
-    }
-
     /// Whether the message matches the policy.
     pub fn matches(&self, message: &Message) -> bool {
         if message.is_bare {

@@ -46,18 +46,6 @@ impl Rule {
         }
     }
 
-    /// Whether it is among the [extended rules](crate::FilterPolicy::is_extended).
-    pub(crate) fn is_extended(&self) -> bool {
-        matches!(
-            self,
-            Rule::Wildcard(_)
-                | Rule::AffixIgnoringCase(_)
-                | Rule::AnythingButAffixes(_)
-                | Rule::AnythingButWildcards(_)
-                | Rule::AnythingButIgnoringCase(_)
-        )
-    }
-
     /// For how many rules it counts in the limit on combinations. Each pattern may search the whole value.
     pub(crate) fn weight(&self) -> usize {
         match self {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use http::StatusCode;
-use zonemq_admin::diagnosis::{Diagnosis, RecoveryPlan, RecoveryRefused, RecoveryRequest};
+use zonemq_admin::diagnosis::{Diagnosis, RecoveryPlan, RecoveryRequest};
 use zonemq_admin::refusals::RefusalCode;
 use zonemq_bug_injection::{Bug, is_injected};
 
@@ -172,9 +172,7 @@ impl<'s, S: Session> Recovery<'s, S> {
     }
 
     async fn ask(&mut self, request: &AdminRequest) -> Result<RecoveryPlan, CallError<S::Error>> {
-        let mut plan: RecoveryPlan = call(self.session, request).await?;
-        plan.diagnosis.next_steps.append(&mut plan.further_steps);
-        Ok(plan)
+        call(self.session, request).await
     }
 
     /// Asks after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
@@ -198,13 +196,7 @@ impl<'s, S: Session> Recovery<'s, S> {
     /// Whether a refusal is worth repeating. A node that was declared destroyed and responds must not be removed if it
     /// falls silent again.
     fn may_pass(&self, refused: &Refused) -> bool {
-        let responds = match refused.code {
-            Some(code) => code == RefusalCode::NodeResponds,
-            // Nodes of 0.4.0 and earlier send only the sentence.
-            None => (self.request.destroyed.iter())
-                .map(|node| RecoveryRefused::Responds(*node).to_string())
-                .any(|sentence| refused.sentence.contains(&sentence)),
-        };
+        let responds = refused.code == Some(RefusalCode::NodeResponds);
         let has_changed_nothing = matches!(
             refused.status,
             StatusCode::CONFLICT | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND
@@ -291,13 +283,13 @@ impl<'s, S: Session> Recovery<'s, S> {
     ) -> Outcome<Vec<String>, S> {
         let step = AdminRequest::recovery(&RecoveryRequest {
             execute: true,
-            shown: plan.checks_shown.then(|| shown.clone()),
+            shown: Some(shown.clone()),
             ..self.request.clone()
         });
         self.show(Progress::Executing(plan))?;
         self.has_begun = true;
         let executed = self.ask_again(&step).await?;
-        if !plan.checks_shown || executed.sources().is_subset(shown) {
+        if executed.sources().is_subset(shown) {
             self.show(Progress::Executed(&executed))?;
         }
         Ok(executed.failures)

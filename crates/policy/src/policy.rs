@@ -25,7 +25,6 @@ pub struct Policy {
     statements: Vec<Statement>,
     age: Age,
     absent_keys: BTreeSet<String>,
-    has_defaults: bool,
 }
 
 /// The release that stored a policy, as far as it affects the decisions.
@@ -86,7 +85,6 @@ impl Policy {
             statements: statements.collect::<Result<_, _>>()?,
             age: Age::Current,
             absent_keys: absent.map(|it| it.key.to_owned()).collect(),
-            has_defaults: keys.iter().any(|it| it.default.is_some()),
         })
     }
 
@@ -161,11 +159,6 @@ impl Policy {
                     .any(|known| is_like(known, &it.to_ascii_lowercase()))
             })
             .collect()
-    }
-
-    /// Whether a variable has a default value, as in `${aws:username, 'nobody'}`.
-    pub fn has_default_values(&self) -> bool {
-        self.has_defaults
     }
 
     /// The size of the policy.

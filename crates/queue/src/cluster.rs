@@ -7,5 +7,6 @@ pub mod facts;
 pub mod legacy_policies;
 pub mod members;
 pub mod raft_groups;
+mod replay;
 pub mod requester;
 pub mod rules;

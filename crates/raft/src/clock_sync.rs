@@ -104,17 +104,15 @@ impl ClockSync {
                 TimeReply {
                     queues: Some(time), ..
                 },
-                Some(TimeDetails {
+                TimeDetails {
                     leads_in: Some(term),
                     ..
-                }),
+                },
             )) => {
                 self.time.follow(term, time);
                 true
             }
-            // The leader runs an older release.
-            Some((_, None)) => true,
-            Some((_, Some(_))) | None => false,
+            _ => false,
         }
     }
 
@@ -170,10 +168,8 @@ impl ClockSync {
             return None;
         }
         // The stored lags may be older than the last correction, so never go back behind the latest stamp.
-        let (lagging, rules) = applied::read(&self.applied, |state| {
-            (lagging.max(state.latest_stamp()), state.cluster().rules)
-        });
-        if !is_far_behind(lagging) || !rules.supports_skipped_time() {
+        let lagging = applied::read(&self.applied, |state| lagging.max(state.latest_stamp()));
+        if !is_far_behind(lagging) {
             return Some(lagging);
         }
         let skipped = by_walls.millis_since(lagging);
@@ -196,8 +192,7 @@ impl ClockSync {
             let (reply, details) = timeout(REPLY_TIMEOUT, self.ask_one(*node, term))
                 .await
                 .ok()??;
-            let noted_lag = details.and_then(|it| it.noted_lag);
-            Some((reply, noted_lag, asked_at.elapsed(), Instant::now()))
+            Some((reply, details.noted_lag, asked_at.elapsed(), Instant::now()))
         });
         let samples = join_all(asked).await.into_iter().flatten();
         // Other peers may have taken longer to answer.
@@ -214,21 +209,11 @@ impl ClockSync {
         samples.chain([own]).collect()
     }
 
-    /// The answer of one peer. An older release gives no details, and ignores the term in a request for them, so it is
-    /// asked again for the time alone.
-    async fn ask_one(&self, node: NodeId, term: u64) -> Option<(TimeReply, Option<TimeDetails>)> {
-        let call = |request: Vec<u8>| {
-            self.peers
-                .call(node, Service::Time, self.group, request.into())
-        };
-        let reply = call(codec::encode(&(TimeRequest { term }, WITH_DETAILS)))
-            .await
-            .ok()?;
-        if let Ok((reply, details)) = codec::decode(&reply) {
-            return Some((reply, Some(details)));
-        }
-        let reply = call(codec::encode(&TimeRequest { term })).await.ok()?;
-        Some((codec::decode(&reply).ok()?, None))
+    /// The answer of one peer.
+    async fn ask_one(&self, node: NodeId, term: u64) -> Option<(TimeReply, TimeDetails)> {
+        let request = codec::encode(&(TimeRequest { term }, WITH_DETAILS)).into();
+        let reply = self.peers.call(node, Service::Time, self.group, request);
+        codec::decode(&reply.await.ok()?).ok()
     }
 
     /// Whether this node leads now. `Leadership` may still show the state from before its start.
@@ -268,17 +253,17 @@ pub(crate) fn correction(stamp: Millis, millis: u64) -> Batch {
     }
 }
 
-/// Asks for the queue time. Older releases send an empty request.
+/// Asks for the queue time.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct TimeRequest {
     /// The term of the last entry in the log of the node that asks.
     term: u64,
 }
 
-/// The byte after a [`TimeRequest`] that asks for [`TimeDetails`] as well.
+/// The byte that follows each [`TimeRequest`].
 pub(crate) const WITH_DETAILS: u8 = 1;
 
-/// The details that follow a [`TimeReply`] if the request has asked for them.
+/// The details that follow a [`TimeReply`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TimeDetails {
     /// The term in which the node leads, once it has applied the stamps of all earlier leaders.
@@ -304,18 +289,14 @@ pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> Vec<u8> {
     } else {
         own.of_an_earlier_leader()
     };
-    if codec::decode::<(TimeRequest, u8)>(request).is_ok() {
-        let noted_lag = time.noted_lag();
-        codec::encode(&(
-            reply,
-            TimeDetails {
-                leads_in,
-                noted_lag,
-            },
-        ))
-    } else {
-        codec::encode(&reply)
-    }
+    let noted_lag = time.noted_lag();
+    codec::encode(&(
+        reply,
+        TimeDetails {
+            leads_in,
+            noted_lag,
+        },
+    ))
 }
 
 /// The latest term whose stamps this node has applied, if there are any.

@@ -78,7 +78,7 @@ impl Lease {
         CURRENT.scope(lease.filter(|_| !is_ignored), request)
     }
 
-    /// The lease of the running request. `None` if its caller is in this process, or runs an earlier release.
+    /// The lease of the running request. `None` if its caller is in this process.
     pub fn current() -> Option<Lease> {
         CURRENT.try_with(Clone::clone).ok().flatten()
     }

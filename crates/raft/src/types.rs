@@ -60,7 +60,7 @@ pub(crate) type RaftVoteRequest = openraft::raft::VoteRequest<TypeConfig>;
 pub(crate) type VoteResponse = openraft::raft::VoteResponse<TypeConfig>;
 pub(crate) type RaftRpcError = openraft::errors::RPCError<TypeConfig>;
 
-/// A request for a vote or a pre-vote, as it is sent. Earlier releases cannot read a [`RaftVoteRequest`].
+/// A request for a vote or a pre-vote, as it is sent. The encoding of a [`RaftVoteRequest`] belongs to openraft, and may change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VoteRequest {
     pub(crate) vote: Vote,

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use http::{Request, Response};
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::{AttributeContent, Content, ReceivedMessage};
@@ -194,13 +193,6 @@ impl Call {
     pub fn sign(&mut self, signatures: Signatures) {
         if let Completion::ReceiveMessage(selection) = &mut self.completion {
             selection.signatures = signatures;
-        }
-    }
-
-    /// Writes the receipt handles of received messages so that all nodes with these rules accept them.
-    pub fn write_handles_for(&mut self, rules: RulesVersion) {
-        if let Completion::ReceiveMessage(selection) = &mut self.completion {
-            selection.has_dashes = !rules.supports_dots_in_handles();
         }
     }
 

@@ -29,7 +29,6 @@
 //! | unknown loss | Durable writes are lost, and neither the end mark nor the rest of the log shows what they contained. |
 
 mod damage;
-mod deprecated;
 mod end_mark;
 mod entry_ids;
 mod entry_index;
@@ -66,8 +65,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use zonemq_world::{Disk, Urgency, World};
 
 pub use crate::damage::{DamageKind, DamagedWrite};
-#[expect(deprecated, reason = "exported for programs that use these names")]
-pub use crate::deprecated::{Live, PartPlace, StoppedLog, Stretch, Stretched, stretches};
 pub use crate::end_mark::files::END_MARK_FILES;
 pub use crate::entry_ids::EntryId;
 pub use crate::entry_index::SealedSegment;

@@ -64,25 +64,22 @@ pub(crate) enum Builds {
 
 impl Builds {
     /// The builds that a scenario asks for.
-    pub(crate) fn of(run: RunLength, seed: u64, has_queue_groups: bool) -> Builds {
+    pub(crate) fn of(run: RunLength, seed: u64) -> Builds {
         match run.upgrade_from {
-            Some(old) => Builds::Upgraded(RulesVersion(old.get()).min(RulesVersion::NEWEST)),
-            None if run.surprises => Builds::draw(seed, has_queue_groups),
+            Some(old) => Builds::Upgraded(
+                RulesVersion(old.get()).clamp(RulesVersion::OLDEST_SERVED, RulesVersion::NEWEST),
+            ),
+            None if run.surprises => Builds::draw(seed),
             None => Builds::Newest,
         }
     }
 
-    /// Chooses the builds of a run randomly. Queues that are created under an old build stay in the cluster's own
-    /// group, so most runs with queue groups begin with one that knows them.
-    fn draw(seed: u64, has_queue_groups: bool) -> Builds {
+    /// Chooses the builds of a run randomly. No old one is older than the last release.
+    fn draw(seed: u64) -> Builds {
         let random = SimRandom::new(seed, "builds");
         if random.draw(|rng| rng.random_bool(0.5)) {
-            let old =
-                random.draw(|rng| rng.random_range(RulesVersion::FIRST.0..RulesVersion::NEWEST.0));
-            let mut old = RulesVersion(old);
-            if has_queue_groups && random.draw(|rng| rng.random_bool(0.7)) {
-                old = RulesVersion(RulesVersion::NEWEST.0 - 1);
-            }
+            let older = RulesVersion::OLDEST_SERVED.0..RulesVersion::NEWEST.0;
+            let old = RulesVersion(random.draw(|rng| rng.random_range(older)));
             Builds::Mixed(old, random)
         } else {
             Builds::Newest

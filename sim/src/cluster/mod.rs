@@ -410,11 +410,6 @@ impl Cluster {
             .collect()
     }
 
-    /// New machines that have not joined yet.
-    pub(crate) fn without_id(&self) -> impl Iterator<Item = HostIndex> {
-        self.indexes().filter(|index| self.host(*index).id == 0)
-    }
-
     /// Describes the position of each node.
     pub(crate) fn describe_positions(&self) -> String {
         let nodes = self.indexes().map(|index| {

@@ -7,7 +7,7 @@ pub(crate) mod spread;
 pub(crate) mod time_jumps;
 pub(crate) mod workload;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
@@ -29,7 +29,7 @@ use self::workload::Task;
 use crate::case::Case;
 use crate::cluster::builds::Builds;
 use crate::cluster::software::Layout;
-use crate::cluster::{Cluster, Host, HostIndex};
+use crate::cluster::{Cluster, Host};
 use crate::cluster::{limits, signatures};
 use crate::faults::{self, Injector};
 use crate::invariants::Invariants;
@@ -101,7 +101,7 @@ pub(crate) fn run(
     let (size, mut store) = (scenario.cluster, scenario.store);
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
-    let builds = Builds::of(scenario.run, case.seed, queue_groups > 0);
+    let builds = Builds::of(scenario.run, case.seed);
     let is_signed = signatures::draw(seed).is_some();
     let application = || application::draw(case.seed, queue_groups > 0, is_signed);
     let application = load.drawn.then(application);
@@ -329,7 +329,7 @@ impl Run {
         for host in &self.cluster.hosts {
             coverage.add(&syncs::counter(&host.name), host.world.disk().syncs());
         }
-        let raised = self.rules > RulesVersion::FIRST;
+        let raised = self.rules > RulesVersion::OLDEST_SERVED;
         coverage.add("cluster: rules raised", u64::from(raised));
         workload::count_ends(events, coverage);
     }
@@ -402,7 +402,7 @@ impl Run {
         if !self.wait_until_settled()? {
             violations.push(format!(
                 "liveness: the nodes did not agree within {SETTLE_TIMEOUT:?} after everything was healed: {}",
-                self.cluster.unsettled_queue_group(&self.excused()).unwrap_or_else(|| self.cluster.describe_positions())
+                self.cluster.unsettled_queue_group(&self.injector.gone()).unwrap_or_else(|| self.cluster.describe_positions())
             ));
         } else if !self.wait_until_drained()? {
             violations.push(format!(
@@ -445,10 +445,10 @@ impl Run {
     fn wait_until_settled(&mut self) -> anyhow::Result<bool> {
         let until = self.cluster.now() + SETTLE_TIMEOUT;
         self.pool.begin_drain(self.quiet);
-        while !self.cluster.is_settled(&self.excused())
+        while !self.cluster.is_settled(&self.injector.gone())
             || self
                 .cluster
-                .unsettled_queue_group(&self.excused())
+                .unsettled_queue_group(&self.injector.gone())
                 .is_some()
         {
             if self.cluster.now() > until {
@@ -459,16 +459,6 @@ impl Run {
         // Now all nodes have applied the same entries, and no drained queue hides differences.
         self.invariants.check_states(&self.cluster);
         Ok(true)
-    }
-
-    /// Nodes that need not follow the leader.
-    fn excused(&self) -> BTreeSet<HostIndex> {
-        let mut excused = self.injector.gone();
-        // A node that refuses its data prevents new rules versions, and new nodes cannot join with old ones.
-        if !self.injector.refused().is_empty() && !self.rules.supports_members() {
-            excused.extend(self.cluster.without_id());
-        }
-        excused
     }
 
     /// Whether receivers drain the queues in time.

@@ -21,7 +21,6 @@ mod slow_transfer;
 mod slow_zone;
 mod spread_queues;
 mod stalled_publish;
-mod upgrade_order;
 mod waiting_receivers;
 
 use std::process::ExitCode;
@@ -92,7 +91,6 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::ResumedInPartitions => regional::check_resumed_in_partitions(args.seed)?,
         GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
         GroupCheck::Balance => regional::check_balance(args.seed)?,
-        GroupCheck::UpgradeOrder => upgrade_order::check(args.seed)?,
         GroupCheck::SlowTransfer => slow_transfer::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,

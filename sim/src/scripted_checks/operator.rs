@@ -114,17 +114,8 @@ impl Operator {
 
     /// The same for any cluster.
     pub(super) fn start(seed: u64, size: Size, layout: Layout) -> anyhow::Result<Operator> {
-        Operator::with_builds(seed, size, layout, Builds::Newest)
-    }
-
-    pub(super) fn with_builds(
-        seed: u64,
-        size: Size,
-        layout: Layout,
-        builds: Builds,
-    ) -> anyhow::Result<Operator> {
         let sim = run::simulation(seed);
-        let mut cluster = Cluster::start(sim, seed, size, layout, 1, builds, recorder);
+        let mut cluster = Cluster::start(sim, seed, size, layout, 1, Builds::Newest, recorder);
         let host = cluster.clients().first().context("no host for clients")?;
         let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
         let (orders, waiting) = mpsc::unbounded_channel();

@@ -211,7 +211,6 @@ fn scenario_for(bug: Bug) -> &'static str {
         }
         Bug::RouterMixesClusters => "groups other-cluster",
         Bug::NearestPartitionFills => "groups balance",
-        Bug::UpgradeOvertakesHome => "groups upgrade-order",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",
         Bug::RecoveryStopsHalfway => "groups silent-during-recovery",

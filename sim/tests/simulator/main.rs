@@ -155,7 +155,6 @@ fn scripted_checks_of_groups_pass() {
         "resumed-in-partitions",
         "other-cluster",
         "balance",
-        "upgrade-order",
     ] {
         simulate(0, &["groups", check]);
     }

@@ -12,7 +12,7 @@ use zonemq_checks::reference_server;
 use zonemq_checks::report::Report;
 use zonemq_checks::speed::{backups, command, consoles, elections, failovers, stalls};
 use zonemq_checks::store::{backlog, full_disk, memory, pauses, restart, soak};
-use zonemq_checks::upgrade::{format_1, rolling};
+use zonemq_checks::upgrade::rolling;
 
 /// Measures real clusters, and compares each result with its target.
 ///
@@ -50,8 +50,6 @@ enum SpeedCheck {
 
 #[derive(Debug, Subcommand)]
 enum UpgradeCheck {
-    /// Opens the data that the release with storage format 1 wrote
-    Format1(format_1::Format1Args),
     /// Upgrades one node at a time, under load
     Rolling(rolling::RollingArgs),
 }
@@ -123,7 +121,6 @@ async fn run(cli: &Cli) -> anyhow::Result<bool> {
         Cli::Store(StoreCheck::Pauses(args)) => pauses::run(args, report).await,
         Cli::Store(StoreCheck::FullDisk(args)) => full_disk::run(args, report).await?,
         Cli::Store(StoreCheck::Soak(args)) => soak::run(args, report).await,
-        Cli::Upgrade(UpgradeCheck::Format1(args)) => format_1::run(args, report).await?,
         Cli::Upgrade(UpgradeCheck::Rolling(args)) => rolling::run(args, report).await?,
         Cli::Bench(_) | Cli::ReferenceServer(_) => unreachable!("these have no report"),
     }

@@ -58,16 +58,6 @@ pub enum NextStep {
     },
 }
 
-impl NextStep {
-    /// Whether the command line of 0.2.0 can read it. That fails on a whole response if it cannot.
-    pub(crate) fn is_known_to_earlier_releases(&self) -> bool {
-        !matches!(
-            self,
-            NextStep::Separate { .. } | NextStep::AddNodes { .. } | NextStep::UseKey { .. }
-        )
-    }
-}
-
 /// A list in the form that options take.
 fn list<T: fmt::Display>(prefix: &str, all: &BTreeSet<T>) -> String {
     let all: Vec<String> = all.iter().map(|it| format!("{prefix}{it}")).collect();

@@ -44,12 +44,9 @@ pub struct RecoveryPlan {
     pub diagnosis: Diagnosis,
     /// Why steps have failed in this attempt.
     pub failures: Vec<String>,
-    /// Whether the node knows [`RecoveryRequest::shown`]. Earlier releases refuse it.
+    /// Always true. The command line of 0.6 sends [`RecoveryRequest::shown`] only then.
     #[serde(default)]
     pub checks_shown: bool,
-    /// The next steps that are left out of `diagnosis` in a response, because earlier releases could not read it then.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub further_steps: Vec<NextStep>,
 }
 
 impl RecoveryPlan {
@@ -65,17 +62,6 @@ impl RecoveryPlan {
             GroupState::Available | GroupState::Degraded => it.members.is_majority(responds),
             GroupState::WithoutMajority | GroupState::Lost => true,
         })
-    }
-
-    /// Moves the steps that earlier releases do not know to `further_steps`.
-    #[must_use]
-    pub fn for_any_release(mut self) -> RecoveryPlan {
-        let is_new = |step: &mut NextStep| !step.is_known_to_earlier_releases();
-        self.further_steps = self.diagnosis.next_steps.extract_if(.., is_new).collect();
-        for group in &mut self.diagnosis.groups {
-            group.next_step.take_if(is_new);
-        }
-        self
     }
 
     /// The groups that continue, each with its node.
@@ -128,11 +114,6 @@ pub enum RecoveryRefused {
     /// There is nothing to continue from.
     #[error("no node that responds has any data. {}", NextStep::Restore)]
     NoData,
-    /// A node cannot take part.
-    #[error(
-        "n{0} runs an earlier release: upgrade it, or name the node whose data to keep, as in `zonemq recover n1`"
-    )]
-    EarlierRelease(u64),
 }
 
 impl RecoveryRefused {
@@ -145,7 +126,6 @@ impl RecoveryRefused {
             }
             RecoveryRefused::NotDeclared(_) => (RefusalCode::NotDeclared, BTreeSet::new()),
             RecoveryRefused::NoData => (RefusalCode::NoData, BTreeSet::new()),
-            RecoveryRefused::EarlierRelease(node) => (RefusalCode::EarlierRelease, [*node].into()),
         }
     }
 }
@@ -180,17 +160,12 @@ pub fn plan_recovery(
     if lost.contains(&0) {
         return Err(RecoveryRefused::NoData);
     }
-    if diagnosis.needs_recovery() || !removed.is_empty() {
-        if !diagnosis.silent.is_subset(&request.destroyed) {
-            let silent = diagnosis.silent.clone();
-            return Err(RecoveryRefused::NotDeclared(NextStep::Recover {
-                silent,
-                without_data: lost,
-            }));
-        }
-        if let Some(old) = statuses.iter().find(|status| status.replicas.is_none()) {
-            return Err(RecoveryRefused::EarlierRelease(old.id));
-        }
+    let is_needed = diagnosis.needs_recovery() || !removed.is_empty();
+    if is_needed && !diagnosis.silent.is_subset(&request.destroyed) {
+        return Err(RecoveryRefused::NotDeclared(NextStep::Recover {
+            silent: diagnosis.silent.clone(),
+            without_data: lost,
+        }));
     }
     let without_data = &lost - &request.abandon_groups;
     let groups = diagnosis.groups.iter().filter(|it| match it.need {
@@ -208,7 +183,6 @@ pub fn plan_recovery(
         diagnosis,
         failures: Vec::new(),
         checks_shown: true,
-        further_steps: Vec::new(),
     };
     // A group in an unknown state may turn out to need the backup of a destroyed node.
     if !plan.without_data.is_empty() || !plan.is_complete() {

@@ -1,10 +1,9 @@
-//! What the nodes report, sorted by group. Reports of earlier releases are completed as far as possible.
+//! What the nodes report, sorted by group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::responses::{
-    GroupMembers, MemberStanding, QueueGroup, Replica, ReplicaCopy, Role, Status, StatusMember,
-    WantedRole,
+    MemberStanding, QueueGroup, Replica, ReplicaCopy, Status, StatusMember, WantedRole,
 };
 
 /// The reports of all nodes that respond.
@@ -43,11 +42,7 @@ impl<'s> Reports<'s> {
             .partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
         let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
         for status in &statuses {
-            for replica in status
-                .replicas
-                .clone()
-                .unwrap_or_else(|| of_earlier_release(status))
-            {
+            for replica in status.replicas.iter().flatten().cloned() {
                 replicas
                     .entry(replica.group)
                     .or_default()
@@ -176,50 +171,4 @@ pub(super) fn queue_group(status: &Status, group: u32) -> Option<&QueueGroup> {
             .get(group.checked_sub(1)? as usize)?
             .report,
     )
-}
-
-fn of_earlier_release(status: &Status) -> Vec<Replica> {
-    let replica = |group, voters: BTreeSet<u64>, term, index, leads: bool| Replica {
-        group,
-        copy: match status.copy {
-            Some(ReplicaCopy::Empty) if index == 0 => ReplicaCopy::Empty,
-            Some(ReplicaCopy::Empty) => ReplicaCopy::RolledBack,
-            Some(ReplicaCopy::Filling) => ReplicaCopy::Filling,
-            _ => ReplicaCopy::Whole,
-        },
-        term,
-        last_log: (0, index),
-        may_lead: voters.contains(&status.id),
-        members: GroupMembers {
-            voters: vec![voters],
-            learners: BTreeSet::new(),
-        },
-        leader: leads.then_some(status.id),
-        ..Replica::default()
-    };
-    let voters = status
-        .members
-        .iter()
-        .filter(|it| should_vote(it))
-        .map(|it| it.id)
-        .collect();
-    let leads = status.role == Role::Leader && status.hears_majority != Some(false);
-    let own = replica(0, voters, status.term, status.last_log_index, leads);
-    let queue_groups = status.queue_groups.iter().filter_map(|it| {
-        let QueueGroup {
-            group,
-            term,
-            leader,
-            ..
-        } = it.report;
-        let voters = it.report.voters.clone();
-        Some(replica(
-            group,
-            voters,
-            term,
-            it.applied_index?,
-            leader == Some(status.id),
-        ))
-    });
-    std::iter::once(own).chain(queue_groups).collect()
 }

@@ -48,8 +48,7 @@ pub(super) fn unavailable_partitions(
 ) -> Vec<UnavailablePartitions> {
     let known = reports.statuses.values().filter_map(|it| {
         let spread = it.spread.as_ref()?;
-        // Nodes of an earlier release do not say which queues have their home in the cluster's own group.
-        Some(((it.applied_index, spread.in_own_group.is_some()), spread))
+        Some((it.applied_index, spread))
     });
     let Some((_, spread)) = known.max_by_key(|(rank, _)| *rank) else {
         return Vec::new();

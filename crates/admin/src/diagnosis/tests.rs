@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::*;
 use crate::responses::{
     ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup,
-    QueueGroupStatus, Replica, ReplicaCopy, Role, SomeQueues, SpreadQueues, Status, StatusMember,
+    QueueGroupStatus, Replica, ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember,
     WantedRole,
 };
 
@@ -327,18 +327,6 @@ fn backup_never_costs_a_group_its_majority() {
         4,
     );
     assert_eq!(backup(&four_zones), Some((vec![1, 2], false)));
-}
-
-#[test]
-fn status_of_an_earlier_release_is_enough_for_a_diagnosis() {
-    let mut statuses = cluster(&SIX_NODES[..1], 3);
-    for status in &mut statuses {
-        (status.replicas, status.last_log_index) = (None, 100);
-    }
-    statuses[0].role = Role::Leader;
-    assert_eq!(states(&statuses), ["available"]);
-    assert_eq!(states(&statuses[..2]), ["degraded"]);
-    assert_eq!(states(&statuses[2..]), ["without_majority"]);
 }
 
 #[test]

@@ -424,7 +424,6 @@ fn wildcard_and_nested_filter_operators_match_strings() {
     ] {
         let policy = format!(r#"{{"key":[{rule}]}}"#);
         let parsed = FilterPolicy::parse(&policy, Scope::MessageBody).expect(rule);
-        assert!(parsed.is_extended(), "{rule}");
         assert!(!parsed.matches(&body(r#"{"other":"a"}"#)), "{rule}");
         for (values, expected) in [(matching, true), (others, false)] {
             let values: Vec<serde_json::Value> = serde_json::from_str(values).expect(values);
@@ -434,9 +433,6 @@ fn wildcard_and_nested_filter_operators_match_strings() {
             }
         }
     }
-    let plain = r#"{"key":[{"anything-but":{"prefix":""}},{"prefix":"a"},{"suffix":"*"}]}"#;
-    let plain = FilterPolicy::parse(plain, Scope::MessageBody).expect("a policy");
-    assert!(!plain.is_extended());
 }
 
 #[test]

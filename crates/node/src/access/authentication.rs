@@ -462,9 +462,6 @@ async fn catch_up(group: &Group, config: &NodeConfig) -> Result<(), Denied> {
 
 /// Asks the leader for an access key that is not active here; `None` if it does not exist.
 async fn ask_leader(id: &str, router: &Router) -> Result<Option<StoredKey>, Denied> {
-    if !router.supports_access_keys().await {
-        return Ok(None);
-    }
     let get = AccessKeyCommand::Get { id: id.to_owned() };
     let get = Command::AccessKey(Box::new(get));
     match router.execute(get, None).await {

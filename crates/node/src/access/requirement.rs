@@ -44,9 +44,6 @@ impl Requirement {
         {
             return Ok(());
         }
-        if !router.supports_access_keys().await {
-            return Err("some nodes of this new cluster have not registered yet".to_owned());
-        }
         let require = Command::AccessKey(Box::new(AccessKeyCommand::RequireSignatures));
         match router.execute(require, None).await {
             Ok(_) => Ok(()),

@@ -19,7 +19,6 @@ use zonemq_admin::responses::KeyInfo;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_world::World;
@@ -29,7 +28,6 @@ use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
-use crate::policies::new_policy::{NEEDS_NEXT_RULES, needs_next_rules};
 use crate::secrets::cluster_secrets::ensure_key;
 
 const KEYS: &str = "/admin/keys";
@@ -131,12 +129,6 @@ fn list(node: &AdminContext) -> Vec<KeyInfo> {
 
 async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal> {
     let change_request: KeyChange = serde_json::from_slice(body).map_err(Refusal::bad_request)?;
-    if !node.router.supports_access_keys().await {
-        return Err(Refusal::unavailable(
-            "access keys are available ten minutes after all nodes run a release that supports them: see `zonemq \
-             status`",
-        ));
-    }
     let command = match change_request {
         KeyChange::Create {
             id,
@@ -161,7 +153,7 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
                 return Err(Refusal::conflict("this is the operator's own key"));
             }
             if let Some(policy) = &policy {
-                check_policy(node, policy).await?;
+                check_policy(policy)?;
             }
             let random = node.world.random();
             ensure_key(&node.secrets).await;
@@ -229,25 +221,12 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), R
 }
 
 /// Rejects a policy that is invalid, too long, or not yet supported by all nodes.
-async fn check_policy(node: &AdminContext, policy: &str) -> Result<(), Refusal> {
+fn check_policy(policy: &str) -> Result<(), Refusal> {
     if policy.len() > MAX_POLICY_BYTES {
         let why = format!("the policy is longer than {MAX_POLICY_BYTES} bytes");
         return Err(Refusal::bad_request(why));
     }
-    Policy::read_new(Kind::Identity, policy)
-        .map_err(|error| Refusal::bad_request(format!("the policy: {error}")))?;
-    if needs_next_rules(Kind::Identity, policy)
-        && !node
-            .router
-            .rules_support(RulesVersion::supports_partitions)
-            .await
-    {
-        return Err(Refusal::unavailable(NEEDS_NEXT_RULES));
-    }
-    if node.router.supports_encryption().await {
-        return Ok(());
-    }
-    let why = "access keys can have policies ten minutes after all nodes run a release that supports them: see \
-               `zonemq status`";
-    Err(Refusal::unavailable(why))
+    let read = Policy::read_new(Kind::Identity, policy);
+    read.map(drop)
+        .map_err(|error| Refusal::bad_request(format!("the policy: {error}")))
 }

@@ -90,9 +90,6 @@ pub(crate) async fn return_messages(
         messages,
         partial,
     } = chosen.find(&node, &name, &uri, "returned").await?;
-    if !node.router.rules().return_single_dead_letters() {
-        return Err(needs_upgrade("redrive the whole queue"));
-    }
     let command = Command::ReturnDeadLetters { queue, messages };
     match node.router.execute(command, None).await?? {
         Outcome::MessagesMoved { count } => match partial {
@@ -115,9 +112,6 @@ pub(crate) async fn delete_messages(
         messages,
         partial,
     } = chosen.find(&node, &name, &uri, "deleted").await?;
-    if !node.router.rules().supports_deletes_by_id() {
-        return Err(needs_upgrade("receive the message and delete it"));
-    }
     let command = Command::DeleteMessagesById { queue, messages };
     match node.router.execute(command, None).await?? {
         Outcome::DeletedById(ids) => match partial {
@@ -180,12 +174,6 @@ impl Chosen {
             }),
         }
     }
-}
-
-fn needs_upgrade(instead: &str) -> Refusal {
-    Refusal::conflict(format!(
-        "not possible before all nodes run this release: {instead} instead"
-    ))
 }
 
 fn unexpected(outcome: &Outcome) -> Refusal {

@@ -61,7 +61,7 @@ async fn recover_cluster(
     {
         plan.failures = execute(&node, &plan).await;
     }
-    Json(plan.for_any_release()).into_response()
+    Json(plan).into_response()
 }
 
 /// Carries out the steps of a plan that are possible now, and returns the failures. Removals of nodes and steps for queue

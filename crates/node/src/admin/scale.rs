@@ -11,7 +11,6 @@ use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::MemberError;
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
 use zonemq_queue::spread::Spreading;
@@ -40,18 +39,10 @@ fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
     }
 }
 
-/// Brings this node's replica up to date, and checks that the cluster's rules version supports spread queues.
+/// Brings this node's replica up to date.
 async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
-    // In a new cluster, this waits until the rules version has been agreed.
-    node.router
-        .rules_support(RulesVersion::supports_spread_queues)
-        .await;
-    node.router.until_cluster_is_current().await?;
-    if node.router.rules().supports_spread_queues() {
-        return Ok(());
-    }
-    let why = "this is possible ten minutes after all nodes run a release that supports it: see `zonemq status`";
-    Err(Refusal::conflict(why))
+    node.router.until_bootstrapped().await;
+    Ok(node.router.until_cluster_is_current().await?)
 }
 
 /// `POST /admin/scale`: creates the queue groups if there are none, and sets which queues are spread. It is idempotent.
@@ -113,7 +104,7 @@ async fn spread(
     Path(name): Path<String>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<SpreadQueue>, Refusal> {
-    if !node.groups.is_sharded() || !node.router.rules().supports_spread_queues() {
+    if !node.groups.is_sharded() {
         prepare(&node).await?;
     }
     if !node.groups.is_sharded() {

@@ -14,7 +14,7 @@ use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
 use super::context::ApiContext;
-use super::service_call::{self, Call};
+use super::service_call::Call;
 use super::template_queues::create_with_dead_letter_queue;
 use crate::body_memory::large_size;
 use crate::fault_injection::chaos::Chaos;
@@ -63,11 +63,6 @@ pub(super) async fn answer_under(
     by: Option<Box<Requester>>,
     request_id: &str,
 ) -> Result<Response<Bytes>, Box<Missed>> {
-    if matches!(call, Call::Topics(_)) && !node.router.supports_topics().await {
-        let reason = "Topics are available ten minutes after all nodes run a release that supports them: \
-                      see `zonemq status`.";
-        return Ok(call.unavailable(reason, request_id));
-    }
     if let Call::Queues(call) = &mut call {
         call.share_sums(&node.body_sums);
     }
@@ -87,10 +82,6 @@ pub(super) async fn answer_under(
         && let Err(why) = Box::pin(arn_lookup::resolve(node, &mut command)).await
     {
         return Ok(call.unavailable(&why.to_string(), request_id));
-    }
-    let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
-    if let Err(why) = service_call::adapt_to_rules(&mut command, router, policies_apply).await {
-        return Ok(call.unavailable(why, request_id));
     }
     let mut requester = by.or_else(|| call.take_requester().map(Box::new));
     if let Some(by) = &mut requester {
@@ -165,11 +156,6 @@ async fn encode(
         Some(bytes) => Some(Box::pin(router.responses.reserve_escaped(bytes)).await),
         None => None,
     };
-    if let (Ok(Outcome::Received(_) | Outcome::Notified(_)), Call::Queues(call)) =
-        (&reply, &mut call)
-    {
-        call.write_handles_for(router.rules());
-    }
     match (&reply, &mut call) {
         // Single messages compute their MD5 sums together with other receives. A receive with several messages computes
         // their sums side by side without that.

@@ -4,18 +4,12 @@
 use axum::http::{Request, Response};
 use bytes::Bytes;
 use zonemq_queue::cluster::requester::Requester;
-use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Reply};
-use zonemq_queue::state::State;
-use zonemq_queue::topics::command::{Publication, TopicCommand};
-use zonemq_queue::topics::endpoint::{Endpoint, Scheme};
 use zonemq_sqs::shared::Signatures;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 
 use crate::access::authentication::Denied;
 use crate::http::request_body::NotRead;
-use crate::policies::new_policy::{NEEDS_NEXT_RULES, NewPolicy};
-use crate::routing::router::Router;
 
 /// A valid call to one of the services. Boxed, since it passes through several futures.
 pub(crate) enum Call {
@@ -68,111 +62,6 @@ pub(crate) fn decode(
             .map_err(Failure::Topics)
     } else {
         for_queues()
-    }
-}
-
-/// Adapts a command to the cluster's rules version, which is the level of features that all nodes support. The command is
-/// rewritten to its older form if it has one. Otherwise, the error tells the client that the feature is not available yet.
-pub(crate) async fn adapt_to_rules(
-    command: &mut Command,
-    router: &Router,
-    policies_apply: bool,
-) -> Result<(), &'static str> {
-    if policies_apply
-        && NewPolicy::of(command).is_some_and(NewPolicy::needs_next_rules)
-        && !router
-            .rules_support(RulesVersion::supports_partitions)
-            .await
-    {
-        return Err(NEEDS_NEXT_RULES);
-    }
-    match command {
-        Command::Topic(about)
-            if matches!(new_endpoint(about), Some(Endpoint::Email(..)))
-                && !router
-                    .rules_support(RulesVersion::supports_email_subscriptions)
-                    .await =>
-        {
-            return Err(
-                "E-mail addresses can be subscribed ten minutes after all nodes run a release that supports it (rules \
-                 version 16): see `zonemq status`.",
-            );
-        }
-        Command::Topic(about)
-            if about.sets_extended_filter()
-                && !router
-                    .rules_support(RulesVersion::supports_extended_filters)
-                    .await =>
-        {
-            return Err(
-                "Filter policies can have wildcards and nested match types ten minutes after all nodes run a release \
-                 that supports them (rules version 10): see `zonemq status`.",
-            );
-        }
-        Command::Publish { messages, .. }
-            if !messages.iter().all(Publication::is_message)
-                && !router.supports_encryption().await =>
-        {
-            // Drop the separate texts for other protocols. As in earlier releases, HTTP endpoints get the same text as
-            // queues.
-            messages.retain(Publication::is_message);
-        }
-        Command::Topic(about) if subscribes_https(about) && !router.supports_encryption().await => {
-            return Err(
-                "Topics can deliver to https ten minutes after all nodes run a release that supports it: see `zonemq \
-                 status`.",
-            );
-        }
-        Command::Topic(about) if !supports_subscription_links(router) => {
-            let earlier = match about.as_ref() {
-                // With the older command, the subscription's links lead to the node that delivers its messages.
-                TopicCommand::SubscribeHttpEndpoint {
-                    topic, subscriber, ..
-                } => Some(TopicCommand::SubscribeWith {
-                    topic: topic.clone(),
-                    subscriber: subscriber.clone(),
-                }),
-                TopicCommand::ConfirmWith {
-                    authenticated_by: Some(_),
-                    ..
-                } => {
-                    return Err(
-                        "AuthenticateOnUnsubscribe is available ten minutes after all nodes run a release that \
-                         supports it: see `zonemq status`.",
-                    );
-                }
-                TopicCommand::ConfirmWith { token, .. } => {
-                    Some(TopicCommand::Confirm { token: *token })
-                }
-                _ => None,
-            };
-            if let Some(earlier) = earlier {
-                **about = earlier;
-            }
-        }
-        _ => {}
-    }
-    Ok(())
-}
-
-fn supports_subscription_links(router: &Router) -> bool {
-    let rules = |state: &State| state.cluster().rules;
-    router
-        .groups
-        .cluster()
-        .read(rules)
-        .supports_subscription_links()
-}
-
-fn subscribes_https(command: &TopicCommand) -> bool {
-    matches!(new_endpoint(command), Some(Endpoint::Http(url)) if Scheme::of(url) == Some(Scheme::Https))
-}
-
-fn new_endpoint(command: &TopicCommand) -> Option<&Endpoint> {
-    match command {
-        TopicCommand::SubscribeWith { subscriber, .. }
-        | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => Some(&subscriber.endpoint),
-        _ => None,
     }
 }
 

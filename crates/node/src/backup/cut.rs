@@ -11,7 +11,6 @@ use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_admin::diagnosis::group_name;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::state::State;
 use zonemq_raft::backup::{BackupSource, Captured};
 
 use super::context::BackupContext;
@@ -82,17 +81,6 @@ fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String
     if leader == node.config.id {
         let replica = route.local_service().ok_or("it is moving")?;
         return Ok(BackupSource::here(&replica.group));
-    }
-    let build = |state: &State| state.cluster().nodes.get(&leader).map(|it| it.build.knows);
-    if node
-        .groups
-        .cluster()
-        .read(build)
-        .is_some_and(|knows| !knows.supports_backup_files())
-    {
-        return Err(format!(
-            "its leader n{leader} runs an earlier release: upgrade all nodes first"
-        ));
     }
     BackupSource::at(&node.router.peers, leader, route.id).map_err(|error| error.to_string())
 }

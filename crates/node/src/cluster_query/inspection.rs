@@ -36,7 +36,7 @@ pub(crate) enum Inspection {
     Recording {
         /// How many milliseconds back the recording reaches.
         millis: u64,
-        /// The Raft group. Earlier releases ignore it.
+        /// The Raft group.
         #[serde(default)]
         group: u32,
     },

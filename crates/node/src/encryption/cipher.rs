@@ -62,10 +62,7 @@ struct EncryptionKey {
 /// uses this digest for the content-based deduplication of FIFO queues and topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ComparedBy {
-    /// A keyed fingerprint alone, while the state machine does not compare bodies by SHA-256 yet (before rules version 8).
-    Fingerprint,
-    /// Both digests, in the first minutes after the switch to SHA-256, since messages from before it have only a
-    /// fingerprint.
+    /// Both digests, in the first minutes after a start, since stored messages may have only a keyed fingerprint.
     Both,
     /// SHA-256 alone, once no message with only a fingerprint can be a duplicate.
     Sha256,
@@ -77,9 +74,6 @@ impl ComparedBy {
         let fingerprint = || body.map(|body| cluster_master_key.fingerprint(body));
         let sha256 = || body.map(sha256);
         match self {
-            ComparedBy::Fingerprint => BodyDigests::V1 {
-                fingerprint: fingerprint(),
-            },
             ComparedBy::Both => BodyDigests::V2 {
                 sha256: sha256(),
                 fingerprint: fingerprint(),
@@ -321,11 +315,6 @@ mod tests {
         let known = Some(cluster_master_key().fingerprint(b"text"));
         let sha256 = Some(sha256(b"text"));
         for (by, compared, alone) in [
-            (
-                ComparedBy::Fingerprint,
-                BodyDigests::V1 { fingerprint: known },
-                BodyDigests::V1 { fingerprint: None },
-            ),
             (
                 ComparedBy::Both,
                 BodyDigests::V2 {

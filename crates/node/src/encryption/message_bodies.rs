@@ -6,7 +6,6 @@
 use std::sync::{Arc, OnceLock};
 
 use zonemq_keys::MasterKey;
-use zonemq_queue::cluster::rules::{Cluster, RulesVersion};
 use zonemq_queue::command::{Command, MasterKeyError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::Content;
@@ -20,8 +19,8 @@ use super::cipher::{Cipher, Comparable, ComparedBy};
 use super::keyring::Keyring;
 use crate::config::{BodyEncryption, NodeConfig};
 
-/// How long new bodies still get a fingerprint after the switch to SHA-256 (see [`ComparedBy`]), so that they can be
-/// compared with bodies from before the switch: the five minutes of deduplication, and one more for messages in transit.
+/// How long new bodies also get a fingerprint after a start (see [`ComparedBy`]), so that they can be compared with stored
+/// bodies that have no SHA-256: the five minutes of deduplication, and one more for messages in transit.
 const FINGERPRINT_PERIOD: Seconds = Seconds(360);
 
 /// Encrypts and decrypts bodies on this node. Clones share the keys.
@@ -30,8 +29,8 @@ pub(crate) struct Encryption {
     mode: BodyEncryption,
     keyring: Arc<Keyring>,
     cipher: Arc<Cipher>,
-    /// The queue time at which this node first encrypted a body after the cluster's switch from fingerprints to SHA-256.
-    by_sha256_since: Arc<OnceLock<Millis>>,
+    /// The queue time at which this node first encrypted a body.
+    first_used_at: Arc<OnceLock<Millis>>,
 }
 
 impl Encryption {
@@ -40,21 +39,18 @@ impl Encryption {
             mode: config.body_encryption,
             keyring,
             cipher: Arc::new(Cipher::new(config.kms_keys.clone(), random)),
-            by_sha256_since: Arc::default(),
+            first_used_at: Arc::default(),
         }
     }
 
     /// Returns the keyring if [`Self::lacks_key`] holds, so that the caller can create the key.
-    pub(crate) fn keyring_without_key(&self, cluster: &Cluster) -> Option<&Keyring> {
-        self.lacks_key(cluster.rules).then_some(&self.keyring)
+    pub(crate) fn keyring_without_key(&self) -> Option<&Keyring> {
+        self.lacks_key().then_some(&self.keyring)
     }
 
-    /// Whether bodies should be encrypted, but the cluster has no key for that yet, as far as this node knows. Never true
-    /// before rules version 8, when a queue would not recognize an encrypted duplicate of a body that it received in clear.
-    pub(crate) fn lacks_key(&self, rules: RulesVersion) -> bool {
-        self.mode == BodyEncryption::On
-            && rules.deduplicate_by_body()
-            && self.keyring.can_create_key()
+    /// Whether bodies should be encrypted, but the cluster has no key for that yet, as far as this node knows.
+    pub(crate) fn lacks_key(&self) -> bool {
+        self.mode == BodyEncryption::On && self.keyring.can_create_key()
     }
 
     /// Whether a send would be stored in clear, or its queue is unknown, although encryption is on. The reason may be that
@@ -106,16 +102,10 @@ impl Encryption {
             .encrypt(cluster_master_key, &named, comparable, by, bodies)
     }
 
-    /// Chooses the digests for new bodies, by the rules version that this node has applied.
+    /// Chooses the digests for new bodies.
     fn compared_by(&self, group: &Group) -> ComparedBy {
-        let (rules, now) = group.read(|state: &State| {
-            let now = state.queue_time(state.latest_stamp());
-            (state.cluster().rules, now)
-        });
-        if !rules.deduplicate_by_body() {
-            return ComparedBy::Fingerprint;
-        }
-        let since = *self.by_sha256_since.get_or_init(|| now);
+        let now = group.read(|state: &State| state.queue_time(state.latest_stamp()));
+        let since = *self.first_used_at.get_or_init(|| now);
         if now < since + FINGERPRINT_PERIOD {
             ComparedBy::Both
         } else {

@@ -264,7 +264,7 @@ pub(super) async fn recipients(
     let found = question.ask(&node.router, route, |it| recipients_in(it, &event));
     let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
-    // A node of an earlier release does not answer this query, and the reasons are then left out.
+    // The recipients are of use even without the reasons.
     let question = GroupQuery::Omissions(json!(event));
     let omissions = question
         .ask(&node.router, route, |it| omissions_in(it, &event))

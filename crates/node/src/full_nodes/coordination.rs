@@ -242,16 +242,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_of_an_older_release_is_parsed_without_disk_fields() {
-        let old = r#"{"cluster":"c","id":2,"role":"leader","hears_majority":true,"rules":7}"#;
-        let report: Report = serde_json::from_str(old).unwrap();
-        let expected = Report {
-            hears_majority: Some(true),
-            ..Report::default()
-        };
-        assert_eq!(report, expected);
-        let new = r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,"full_disks":[2]}"#;
-        let report: Report = serde_json::from_str(new).unwrap();
+    fn disk_fields_are_read_from_a_status() {
+        let status = r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,"full_disks":[2]}"#;
+        let report: Report = serde_json::from_str(status).unwrap();
         assert!(report.disk.is_some_and(|disk| disk.is_full) && report.refuses_sends);
         assert_eq!(report.full_disks, [2]);
     }

@@ -168,7 +168,7 @@ pub(super) async fn history(
         asked.push((id, asking));
     }
     for (id, asking) in asked {
-        // A node that does not answer, or runs an earlier release, adds nothing.
+        // A node that does not answer adds nothing.
         let Ok(Ok(answer)) = asking.await else {
             continue;
         };

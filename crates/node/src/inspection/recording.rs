@@ -18,7 +18,7 @@ use crate::routing::route::Route;
 /// The recent events of one node in one Raft group, with the end of that group's log.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OwnRecording {
-    /// The number of the Raft group. Earlier releases always answer for the cluster's own group, 0.
+    /// The number of the Raft group.
     #[serde(default)]
     pub group: u32,
     /// The recorded events.

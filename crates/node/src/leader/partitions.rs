@@ -166,14 +166,10 @@ impl LeaderService {
     /// to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
         let may_have_forgotten = delivery.destinations().any(|it| self.is_set_back(it))
-            && self
-                .group
-                .read(|state| state.cluster().rules.ask_senders_about_deletions())
             && !is_injected(Bug::ForgottenQueueLooksDeleted);
         self.group.read(|state| {
             let mut queues = delivery.destinations();
-            state.cluster().rules.deliver_to_owners()
-                && (may_have_forgotten || queues.any(|it| state.lacks_partition_of(it)))
+            (may_have_forgotten || queues.any(|it| state.lacks_partition_of(it)))
                 && !is_injected(Bug::MissingPartitionRefuses)
         })
     }

@@ -120,8 +120,9 @@ impl LeaderService {
 
     fn is_outdated(&self, own: Revisions, known: Revisions) -> bool {
         own.rules > known.rules
+            || known.rules < RulesVersion::OLDEST_SERVED
             || (own.keys > known.keys && !is_injected(Bug::OutdatedKeysServe))
-            || self.encryption.lacks_key(known.rules)
+            || self.encryption.lacks_key()
     }
 }
 

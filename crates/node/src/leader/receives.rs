@@ -13,7 +13,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::message::ContentLocation;
-use zonemq_queue::state::{Readiness, State};
+use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 use zonemq_raft::{Attached, Lease, ProposeError};
 
@@ -358,9 +358,7 @@ impl LeaderService {
 
     /// Limits a receive to what the memory budget allows. Only the state machine knows which messages it will get.
     fn with_byte_limit(&self, mut request: Box<Request>) -> Box<Request> {
-        let is_supported = |state: &State| state.cluster().rules.limit_bytes_of_receives();
-        let bytes = self.memory.receive_bytes();
-        request.max_bytes = bytes.filter(|_| self.group.read(is_supported));
+        request.max_bytes = self.memory.receive_bytes();
         request
     }
 

@@ -91,6 +91,10 @@ impl LeaderService {
             }
             Box::pin(self.prepare_queue_group(cluster)).await?;
             self.refuse_if_set_back(request.queue())?;
+        } else {
+            while let Some(to) = self.group.read(|it| it.cluster().step_to_served_rules()) {
+                Box::pin(self.propose_own(Command::RaiseRules { to })).await?;
+            }
         }
         if let Some(request) = request.proposal_mut().filter(|it| it.id.is_resumable()) {
             self.choose_id(request).await?;

@@ -90,7 +90,6 @@ impl LeaderService {
 
 pub(crate) fn is_spreadable(state: &State, queue: &QueueKey) -> bool {
     state.directory().is_in_force()
-        && state.cluster().rules.supports_spread_queues()
         && state.spread_of(queue).is_none()
         && state.can_be_spread(queue)
 }

@@ -169,13 +169,7 @@ async fn change(
         };
         return Err(Refusal::unavailable(why).with_code(code, []));
     }
-    // Wait until a new cluster has agreed on its rules version, which takes only a moment.
-    let bootstrap_barrier = &node.router.bootstrap_barrier;
-    bootstrap_barrier.wait(node.groups.cluster()).await;
-    if !node.router.rules().supports_members() {
-        let why = "nodes can join and leave ten minutes after all nodes run a release that supports it: see `zonemq status`";
-        return Err(Refusal::unavailable(why).with_code(RefusalCode::EarlierRelease, []));
-    }
+    node.router.until_bootstrapped().await;
     let change = match change_request {
         MemberChange::Join(new_node) => return join(&node, new_node).await,
         MemberChange::Replace { node } => Change::Replace(node),

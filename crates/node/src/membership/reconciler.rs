@@ -66,16 +66,13 @@ impl Reconciler {
             // removed.
             node.router.peers.greet(node.groups.cluster().id()).await;
         }
-        let (members, rules) = node
-            .groups
-            .cluster()
-            .read(|state| (state.members().clone(), state.cluster().rules));
+        let members = node.groups.cluster().read(|state| state.members().clone());
         let latest = Some((members.revision(), node.groups.cluster().members()));
         if self.applied != latest {
             node.member_list.update(&members, &node.router);
             self.applied = latest;
         }
-        if !rules.supports_members() {
+        if !members.are_known() {
             return Round::Idle;
         }
         let me = node.config.id;

@@ -3,8 +3,8 @@
 //! All replicas must apply the log in the same way, so new behaviour of the state machine belongs to a *rules version*,
 //! which changes through the log. Each node registers the highest version that its release knows. The leader raises the
 //! version only once every replica knows it, and has done so for `raise_after`, during which a downgrade is still possible.
-//! A new cluster skips that wait. The leader also records the initial data that a version needs: the key for secrets, the
-//! cluster id and the members.
+//! A new cluster skips that wait, and the rules of the last release wait for nothing. The leader also records the initial
+//! data of a cluster: the key for secrets, the cluster id and the members.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -75,6 +75,10 @@ impl RulesUpgrade {
         if let Some(cluster_id) = cluster_id {
             node.router.peers.know_cluster_id(cluster_id);
         }
+        // The leader may have no requests, or run the last release, which would wait for all nodes.
+        if let Some(to) = cluster.step_to_served_rules() {
+            return Some(Command::RaiseRules { to });
+        }
         let registered = cluster.nodes.get(&self.me);
         if registered.is_none_or(|registered| registered.build != self.build) {
             return Some(Command::RegisterNode {
@@ -86,9 +90,8 @@ impl RulesUpgrade {
         let raised = self.raised(&cluster, &replicas, is_new, now);
         let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
         // The key is part of the initial data, so that bodies are encrypted from the first message on.
-        let keyring = node.encryption.keyring_without_key(&cluster);
-        let must_record_members = cluster.rules.supports_members() && !are_known;
-        let has_initial_data = keyring.is_none() && !must_record_members;
+        let keyring = node.encryption.keyring_without_key();
+        let has_initial_data = keyring.is_none() && are_known;
         let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;
         self.settled
             .send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
@@ -98,26 +101,22 @@ impl RulesUpgrade {
             return Some(Command::AccessKey(Box::new(command)));
         }
         // The cluster id is recorded before any node can join, because new nodes read it from the state.
-        if cluster.rules.supports_members()
-            && cluster_id.is_none()
+        if cluster_id.is_none()
             && leads
             && let Some(cluster_id) = node.router.peers.cluster_id()
         {
             let command = AccessKeyCommand::set_cluster_id(cluster_id);
             return Some(Command::AccessKey(Box::new(command)));
         }
-        if must_record_members && leads {
+        if !are_known && leads {
             let initial_members = initial_members(&node.config.members);
             return Some(Command::Member(Box::new(initial_members)));
         }
         let to = raised.filter(|_| leads)?;
-        // A new cluster passes through all versions at its start, so only the last one is logged.
-        if !is_new || to == node.config.build.knows {
-            tracing::info!(
-                rules = to.0,
-                "all nodes support the next rules: they are put in force"
-            );
-        }
+        tracing::info!(
+            rules = to.0,
+            "all nodes support the next rules: they are put in force"
+        );
         Some(Command::RaiseRules { to })
     }
 

@@ -56,7 +56,6 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
     let (groups, config) = (&node.groups, &node.config);
     while config.takes_detours && !groups.is_sharded() {
         let is_wanted = !groups.cluster().status().has_working_leader()
-            && node.router.rules().deliver_to_owners()
             && !config
                 .faults
                 .as_ref()

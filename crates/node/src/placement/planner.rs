@@ -76,20 +76,16 @@ async fn next(
     members: &Members,
     warnings: &LogThrottle,
 ) -> Option<Command> {
-    let (rules, spreading) = node
-        .groups
-        .cluster()
-        .read(|state| (state.cluster().rules, state.spreading()));
+    let spreading = node.groups.cluster().read(|state| state.spreading());
     if let Some(wanted) = node.config.spreading
         && spreading.is_none()
-        && rules.supports_spread_queues()
     {
         return Some(Command::Group(Box::new(GroupCommand::InitSpreading(
             wanted,
         ))));
     }
     let placement = if members.placement().is_empty() {
-        if node.config.queue_groups == 0 || !rules.supports_queue_groups() || !members.are_known() {
+        if node.config.queue_groups == 0 || !members.are_known() {
             return None;
         }
         let warn = |why: &String| {

@@ -1,5 +1,4 @@
-//! Checks a policy that is being set: whether all nodes support it yet, and whether it has unknown actions or condition
-//! keys.
+//! Checks a policy that is being set for unknown actions and condition keys.
 
 use zonemq_policy::{Kind, Policy, likely_meant};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
@@ -9,19 +8,6 @@ use zonemq_queue::topics::command::TopicCommand;
 
 /// The maximum number of unknown actions that are reported for one policy.
 const MAX_WARNINGS: usize = 20;
-/// The error message for a policy for which [`needs_next_rules`] holds, while the cluster has an older rules version.
-pub(crate) const NEEDS_NEXT_RULES: &str = "Policies can have condition keys that requests never have, default values of variables, and ARNs of the \
-     partitions aws-eusc and aws-iso ten minutes after all nodes run a release that supports them (rules version 10): \
-     see `zonemq status`.";
-
-/// Whether a policy needs rules version 10, because earlier releases reject it, or would not apply it to the ARNs that this
-/// release gives out. If it were set before, it would keep [their interpretation](Policy::without_partitions) for good.
-pub(crate) fn needs_next_rules(kind: Kind, text: &str) -> bool {
-    let is_extended =
-        |policy: Policy| policy.absent_keys().next().is_some() || policy.has_default_values();
-    let partitions = ["arn:aws-eusc:", "arn:aws-iso"];
-    partitions.iter().any(|it| text.contains(it)) || Policy::read(kind, text).is_ok_and(is_extended)
-}
 
 /// Returns a warning for each action in a policy that matches no request to zonemq, up to twenty.
 pub fn unknown_actions(policy: &str) -> Vec<String> {
@@ -99,10 +85,6 @@ impl<'c> NewPolicy<'c> {
         Some(NewPolicy { kind, text, owner })
     }
 
-    pub(crate) fn needs_next_rules(self) -> bool {
-        needs_next_rules(self.kind, self.text)
-    }
-
     /// Logs the actions and condition keys that no request has. The client gets no error for them, as in AWS.
     pub(crate) fn warn(self) {
         for warning in unknown_actions(self.text) {
@@ -117,31 +99,6 @@ impl<'c> NewPolicy<'c> {
                 of = self.owner,
                 ?keys,
                 "a policy has condition keys that are never present in a request: they are evaluated as absent"
-            );
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_policies_that_earlier_releases_cannot_apply_need_a_newer_rules_version() {
-        for (resource, waits) in [
-            ("arn:aws:sqs:us-iso-east-1:*:${aws:username}", false),
-            ("arn:aws:sqs:*:*:${aws:PrincipalTag/team}", true),
-            ("arn:aws:sqs:*:*:${aws:username, 'nobody'}", true),
-            ("arn:aws-iso-b:sqs:*:*:*", true),
-            ("arn:aws-eusc:sqs:*:*:*", true),
-        ] {
-            let statement =
-                format!(r#"{{"Effect": "Deny", "Action": "*", "Resource": "{resource}"}}"#);
-            let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
-            assert_eq!(
-                needs_next_rules(Kind::Identity, &policy),
-                waits,
-                "{resource}"
             );
         }
     }

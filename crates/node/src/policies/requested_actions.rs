@@ -192,7 +192,7 @@ impl<'r> RequestedAction<'r> {
                     ..RequestedAction::in_account(by, &action, topic.arn())
                 })
             }
-            // This older command is sent by nodes of earlier releases, and needs no permission.
+            // Only old logs have this command.
             TopicCommand::Confirm { .. } => None,
             TopicCommand::Unsubscribe {
                 topic,

@@ -4,7 +4,7 @@
 //! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [MOVES WAITED]]] HMAC
 //! ```
 //!
-//! Times are in milliseconds. Release 0.3 neither sends nor reads the words in brackets.
+//! Times are in milliseconds. The words in brackets are optional.
 //!
 //! The first three words are the client's address, its transport, and the router's port that it has called. The next three
 //! are a grant that renews the router's lease (see `leases.rs`). `SESSION SEQUENCE` is the request id of a receive that can

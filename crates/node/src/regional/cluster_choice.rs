@@ -16,7 +16,7 @@ use super::ranking::Observation;
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Identity {
     Named(String),
-    /// The node has no data yet, or runs release 0.3.
+    /// The node has no data yet.
     Unnamed,
 }
 

@@ -275,8 +275,7 @@ impl Forwarder {
         needed: Reach,
     ) -> Result<Response<Content>, String> {
         let (mut node, mut connection) = self.connect(needed).await?;
-        // Receives are resumable only if all nodes support leases. A leader of release 0.3 could repeat an empty reply for
-        // as long as the receive keeps its id.
+        // A receive can only move to a node whose clock is known, since it needs a lease there.
         let is_resumable = needed == Reach::Majority
             && is_receive(request)
             && !is_injected(Bug::LateRequestExecuted)

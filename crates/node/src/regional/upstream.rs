@@ -42,8 +42,7 @@ pub(super) struct Probed {
     pub(super) key: usize,
     pub(super) clock: Option<RemoteClock>,
     pub(super) round_trip: Duration,
-    /// How many more connections the node would accept, less those that the router has opened since the probe. Release 0.3
-    /// does not report this.
+    /// How many more connections the node would accept, less those that the router has opened since the probe.
     pub(super) free_connections: Option<usize>,
 }
 

@@ -94,8 +94,7 @@ impl Router {
     }
 
     /// Waits until the messages for a queue, or for some of its message `groups`, have left the channels of the Raft
-    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it. Returns at once if
-    /// the cluster's rules version has no request for this wait.
+    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it.
     pub(super) async fn await_channels_of(
         &self,
         route: &Route,
@@ -103,7 +102,7 @@ impl Router {
         groups: Option<&[String]>,
         is_needed: bool,
     ) -> Result<(), Unavailable> {
-        if !self.rules().deliver_to_owners() || is_injected(Bug::OwnerNotAwaited) {
+        if is_injected(Bug::OwnerNotAwaited) {
             return Ok(());
         }
         let request = RoutedRequest::AwaitChannels(queue, groups);

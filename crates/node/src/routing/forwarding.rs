@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_queue::command::CommandError;
 use zonemq_raft::{ForwardedRequest, GroupId, Lease, Peers, codec};
 
 use super::groups::Groups;
@@ -102,11 +101,11 @@ pub(crate) async fn serve(
     mut forwarded: mpsc::Receiver<ForwardedRequest>,
 ) {
     while let Some(ForwardedRequest {
-        from,
         group,
         request,
         mut reply,
         lease,
+        ..
     }) = forwarded.recv().await
     {
         let groups = groups.clone();
@@ -139,22 +138,12 @@ pub(crate) async fn serve(
                     sleep(Duration::from_millis(10)).await;
                 }
             };
-            let mut answer = tokio::select! {
+            let answer = tokio::select! {
                 // The cancellation is polled first, because it may have arrived together with the request.
                 biased;
                 () = gone, if !is_injected(Bug::GoneReceiverWaitsOn) => return,
                 answer = Lease::scope(lease, answer) => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
             };
-            if let ForwardReply::Served(LeaderReply::Done(Err(error))) = &mut answer
-                && error.is_throttling()
-                && !groups.of_cluster().memory.has_report_of(from)
-            {
-                // Earlier releases cannot decode the errors for throttling. They know these two, and answer 503.
-                *error = match error {
-                    CommandError::MemoryFull => CommandError::StorageFull,
-                    _ => CommandError::RequestAbandoned,
-                };
-            }
             let encoded = codec::encode(&answer);
             drop(answer);
             reply

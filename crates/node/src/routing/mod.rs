@@ -24,7 +24,6 @@ mod retries;
 pub(crate) mod route;
 mod routed_request;
 pub(crate) mod router;
-mod rules;
 mod spread_requests;
 mod unfinished_batches;
 pub(crate) mod ways;

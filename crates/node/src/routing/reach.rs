@@ -130,12 +130,7 @@ impl Groups {
             .borrow()
             .get(&id)
             .is_some_and(|until| Instant::now() + LAG_TTL / 4 < *until);
-        if led.lags()
-            && !is_known
-            && self
-                .cluster()
-                .read(|it| it.cluster().rules.deliver_to_owners())
-        {
+        if led.lags() && !is_known {
             self.news.send_replace(());
         }
     }

@@ -67,19 +67,15 @@ impl Reports {
         }
     }
 
-    /// The encoded report of this node. Since rules version 13, it is followed by the groups that the node reaches.
+    /// The encoded report of this node, followed by the groups that the node reaches.
     pub(crate) fn encoded(&self) -> Bytes {
-        let rules = self.groups.cluster().read(|state| state.cluster().rules);
-        if rules.deliver_to_owners() {
-            codec::encode(&(self.own(), self.groups.own_ways())).into()
-        } else {
-            codec::encode(&self.own()).into()
-        }
+        codec::encode(&(self.own(), self.groups.own_ways())).into()
     }
 
     /// Stores the encoded report of any node. A report of a later release that cannot be decoded is ignored.
     /// `is_answer` means that it answers a report of this node.
     pub(crate) fn store(&self, encoded: &[u8], is_answer: bool) {
+        // A node of 0.6 leaves out the groups until it has applied its log.
         let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
         if let Ok((report, ways)) =
             codec::decode::<(NodeReport, Vec<Way>)>(encoded).or_else(without_ways)

@@ -42,7 +42,6 @@ impl Router {
         let is_short = || memory.levels.borrow().is_short(self.me);
         let most = || {
             let limit = memory.receive_bytes();
-            let limit = limit.filter(|_| self.rules().limit_bytes_of_receives());
             limit.map_or(u64::MAX, u64::from)
         };
         (bytes > SMALL_BYTES && !is_short()).then(|| bytes.min(most()))

@@ -18,8 +18,7 @@ use zonemq_queue::time::Seconds;
 use super::route::Route;
 use crate::leader::protocol::LeaderRequest;
 
-/// The most fences for one attempt in one group. The limit is for leaders of release 0.3, which repeat an empty reply
-/// for ever.
+/// The most fences for one attempt in one group. An attempt that finds nothing can go on with its next id each time.
 const MAX_FENCES: usize = 8;
 
 tokio::task_local! {
@@ -85,8 +84,6 @@ impl Resumable {
                 let command = Command::DeleteMessages { queue, handles };
                 match Resumable::scope(Some(attempt), execute(route, command)).await? {
                     Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
-                    // A leader of release 0.3 returns the stored reply itself.
-                    Ok(it) if it.has_messages() => return Ok(Some((attempt, route))),
                     Ok(it) if it.is_fence() => return Ok(None),
                     // The attempt was faster, found nothing, and may go on with its next id.
                     Ok(_) | Err(CommandError::OverLimit) => {}

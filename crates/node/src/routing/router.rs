@@ -204,16 +204,18 @@ impl Router {
         }
     }
 
+    /// In a new cluster, waits up to some seconds for its rules version, members and key.
+    pub(crate) async fn until_bootstrapped(&self) {
+        self.bootstrap_barrier.wait(self.groups.cluster()).await;
+    }
+
     /// Executes a command in the groups that it concerns.
     async fn dispatch(
         &self,
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        // A verified caller always goes to the leader: until this node has applied its log, it knows only the oldest rules.
-        let requester = requester.filter(|by| {
-            by.verified.is_some() || (command.changes_queues() && self.rules().record_requesters())
-        });
+        let requester = requester.filter(|by| by.verified.is_some() || command.changes_queues());
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
             && self.awaits_queue_groups()
         {
@@ -346,35 +348,17 @@ impl Router {
                 .await;
             }
         }
-        let mut waits = should_wait_first(route, command, requester);
-        if waits {
+        if should_wait_first(route, command, requester) {
             self.groups.of_cluster().admission.admitted().await;
-        }
-        let mut pace = Pace::since(since);
-        loop {
-            if waits && self.rules().supports_whole_long_polls() {
-                return Box::pin(self.long_poll(route, command, requester, since)).await;
-            }
-            let routed = match command {
-                Command::ReceiveMessages {
-                    queue, wait_time, ..
-                } if waits => RoutedRequest::Wait {
-                    queue,
-                    wait_time: *wait_time,
-                    since,
-                },
-                command => RoutedRequest::Execute(command, requester, route.session.begin()),
-            };
+        } else {
+            let routed = RoutedRequest::Execute(command, requester, route.session.begin());
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
-                LeaderReply::NothingYet => {
-                    pace.after_empty_attempt().await;
-                    waits = true;
-                }
-                LeaderReply::Ready => waits = false,
+                LeaderReply::NothingYet => Pace::since(since).after_empty_attempt().await,
                 other => return Err(Unavailable::unexpected(&other)),
             }
         }
+        Box::pin(self.long_poll(route, command, requester, since)).await
     }
 
     /// Hands a receive to the leader, which executes it once there is a message.

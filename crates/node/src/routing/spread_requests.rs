@@ -263,13 +263,10 @@ impl Partitions<'_> {
         done(self.attempt_while_served(route, command).await?)
     }
 
-    /// Purges all partitions. Purging the home starts the cooldown, so the home comes last if the rules version allows
-    /// that. Then the retry of a failed purge repeats all of it.
+    /// Purges all partitions. Purging the home starts the cooldown, so the home comes last. Then the retry of a failed purge repeats all of it.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
         let router = self.router;
-        // Under earlier rules, the home may not be able to check the cooldown without purging.
-        let is_home_last =
-            router.rules().deliver_to_owners() && !is_injected(Bug::HalfDoneLooksDone);
+        let is_home_last = !is_injected(Bug::HalfDoneLooksDone);
         let allowed = if is_home_last {
             router.check(self.home(), command, self.by).await?
         } else {

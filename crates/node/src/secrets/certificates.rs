@@ -24,8 +24,8 @@ use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject
 /// Name of the authority among the shared secrets.
 const SECRET: &str = "the authority for certificates of nodes";
 /// The error message while the cluster has no certificate authority.
-const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority, and ten \
-                       minutes after all nodes run a release that supports it";
+const NOT_YET: &str =
+    "the cluster has no certificate authority yet: it is created once there is a majority";
 /// The first pause between attempts to get a certificate. It doubles each time, up to [`LONGEST_PAUSE`].
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
@@ -77,7 +77,7 @@ pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: Sho
     loop {
         let issued = match cluster_authority(&node).await {
             Ok(Some(authority)) => authority.issue(node.config.id, names(&node.config, Vec::new())),
-            // There is no majority yet, or some nodes run an earlier release.
+            // There is no majority yet.
             Ok(None) => {
                 if pause == LONGEST_PAUSE && !is_logged {
                     is_logged = true;

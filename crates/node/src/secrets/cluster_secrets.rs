@@ -18,7 +18,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The cluster's secret of this name. If there is none, `make` creates it, and the first one in the log is used by
-/// all nodes. `None` if the cluster has no key or no majority, or runs nodes of a release without shared secrets.
+/// all nodes. `None` if the cluster has no key or no majority.
 pub(crate) async fn secret(
     node: &SecretsContext,
     name: &str,
@@ -29,9 +29,10 @@ pub(crate) async fn secret(
     if let Some(sealed) = node.groups.cluster().read(stored) {
         return keyring.decrypt(name, &sealed);
     }
-    if !keyring.has_cluster_key() || !node.router.supports_encryption().await {
+    if !keyring.has_cluster_key() {
         return None;
     }
+    node.router.until_bootstrapped().await;
     ensure_key(node).await;
     let command = AccessKeyCommand::InitSecret {
         name: name.to_owned(),

@@ -46,7 +46,6 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
     };
     // A file of ElasticMQ cannot define topics, so none can have been removed from it.
     if !file.is_of_elasticmq
-        && node.router.supports_topics().await
         && let Some(TopicOutcome::Topics { mut names, .. }) = ask_topics(node, topics).await?
     {
         names.retain(|name| !file.topics.contains_key(name));

@@ -37,7 +37,7 @@ pub(super) struct Measurements {
 pub(super) struct Answers {
     pub(super) asked: Mutex<BTreeMap<u64, Instant>>,
     /// Each node's last answer, with the time of the question. `None` from a release that measures nothing.
-    pub(super) latest: Mutex<BTreeMap<u64, (Instant, Option<NodeTimes>)>>,
+    pub(super) latest: Mutex<BTreeMap<u64, (Instant, NodeTimes)>>,
 }
 
 impl SlowZonesContext {

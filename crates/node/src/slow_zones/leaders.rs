@@ -186,8 +186,6 @@ impl SlowZonesContext {
             .times
             .get(&wanted)
             .is_some_and(|it| it.hand_overs.is_empty());
-        self.measures_nothing(wanted)
-            || (is_near && was_never_slow)
-            || voters.is_fast_enough(wanted, group.me())
+        (is_near && was_never_slow) || voters.is_fast_enough(wanted, group.me())
     }
 }

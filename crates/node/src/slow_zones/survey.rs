@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::{Instant, timeout};
-use zonemq_raft::RpcError;
 
 use super::context::SlowZonesContext;
 use super::decision::NodeTimes;
@@ -35,26 +34,14 @@ impl SlowZonesContext {
         latest.retain(|_, (at, _)| now - *at < ANSWER_TTL);
         let others = nodes
             .iter()
-            .filter_map(|node| Some((*node, latest.get(node)?.1.clone()?)));
+            .filter_map(|node| Some((*node, latest.get(node)?.1.clone())));
         others.chain([(me, own)]).collect()
     }
 
-    /// Whether `node` has recently refused the question for its times, as earlier releases do.
-    pub(super) fn measures_nothing(&self, node: u64) -> bool {
-        matches!(self.answers.latest.lock().get(&node), Some((_, None)))
-    }
-
     async fn ask(self: Arc<Self>, node: u64, asked: Instant) {
-        let times = match self
-            .router
-            .peers
-            .inspect(node, Query::Times.id(), Bytes::new())
-            .await
-        {
-            Ok(answer) => serde_json::from_slice(&answer).ok(),
-            Err(RpcError::Refused(..)) => None,
-            Err(_) => return,
-        };
-        self.answers.latest.lock().insert(node, (asked, times));
+        let answer = (self.router.peers).inspect(node, Query::Times.id(), Bytes::new());
+        if let Ok(Ok(times)) = answer.await.map(|it| serde_json::from_slice(&it)) {
+            self.answers.latest.lock().insert(node, (asked, times));
+        }
     }
 }

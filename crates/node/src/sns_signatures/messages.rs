@@ -110,9 +110,6 @@ impl Signer {
 
     /// Reads the cluster's key, and creates one if there is none.
     async fn find_key(&self) -> Result<Arc<SigningKey>, ()> {
-        if !self.node.router.supports_encryption().await {
-            return Err(());
-        }
         let random = self.node.world.random().clone();
         let is_there = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
         let new = if self.node.groups.cluster().read(is_there) {

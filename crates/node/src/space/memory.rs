@@ -213,12 +213,6 @@ impl MemoryMonitor {
             .ok()
             .filter(|it| *it < RECEIVE_BYTES.end)
     }
-
-    /// Whether a node has reported its memory. If so, it runs a release that also understands the errors for
-    /// throttling.
-    pub(crate) fn has_report_of(&self, node: u64) -> bool {
-        self.reports.lock().contains_key(&node)
-    }
 }
 
 #[cfg(test)]

@@ -49,7 +49,7 @@ pub(crate) struct Level {
     pub(crate) held: u64,
 }
 
-/// The levels of all nodes. A node that reports no memory budget, as earlier releases do, has the level 0.
+/// The levels of all nodes. A node that reports no memory budget has the level 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Levels(pub(crate) BTreeMap<u64, Level>);
 

@@ -38,15 +38,11 @@ pub(crate) async fn run(router: Router) {
             // Look again sooner after a difference, because a home group that was set back serves nothing until it is
             // repaired.
             sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
-            let rules = router.groups.cluster().read(|state| state.cluster().rules);
             is_due |= router.groups.spread_queues() > 0;
-            if !is_due || !rules.supports_spread_queues() {
+            if !is_due {
                 continue;
             }
             let (mut queues, have_all_answered) = ask_groups(&router).await;
-            if !have_all_answered && !rules.deliver_to_owners() {
-                continue;
-            }
             is_due = !queues.is_empty() || !have_all_answered;
             pauses = u32::try_from(1 + queues.len() / QUEUES_PER_PAUSE).unwrap_or(u32::MAX);
             queues.retain(|_, views| views.values().any(|it| Some(it) != views.values().next()));
@@ -147,9 +143,8 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         settings,
     )));
     let _ = router.execute_single_group(home, &command, None).await;
-    let rules = router.groups.cluster().read(|state| state.cluster().rules);
     // Restore missing partitions directly only if the home knows the queue. Otherwise it may have been deleted.
-    if rules.deliver_to_owners() && matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
+    if matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
         for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
             let route = router.groups.route(group);
             let _ = router.execute_single_group(route, &command, None).await;

@@ -73,7 +73,7 @@ pub(crate) struct Period {
 pub(crate) struct ReplicaPeriods {
     pub(crate) group: u32,
     pub(crate) periods: BTreeMap<u64, Period>,
-    /// The id of the replica's current run. `None` in release 0.3, whose records nobody copies.
+    /// The id of the replica's current run.
     #[serde(default)]
     pub(crate) run: Option<u64>,
     /// When the queue was created; `None` if this replica does not have it.

@@ -182,7 +182,7 @@ mod tests {
     fn all_nodes_are_unhealthy_while_the_leader_hears_no_majority() {
         let why = health_problem(&follower(), Some(false));
         assert_eq!(why, Some("the leader hears no majority"));
-        // Leaders of older releases do not report it.
+        // The leader has not reported it yet.
         assert_eq!(health_problem(&follower(), None), None);
     }
 }

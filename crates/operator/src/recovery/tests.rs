@@ -6,6 +6,7 @@ use std::task::{Context, Poll, Waker};
 
 use http::HeaderMap;
 use serde_json::json;
+use zonemq_admin::diagnosis::RecoveryRefused;
 use zonemq_admin::refusals::CODE_HEADER;
 
 use super::*;
@@ -108,11 +109,10 @@ fn changed_plan_is_not_executed_unless_it_is_accepted() {
 
 #[test]
 fn destroyed_node_that_responds_ends_the_recovery_at_once() {
-    let of_earlier_release = RecoveryRefused::Responds(3).to_string();
+    let responds = RecoveryRefused::Responds(3).to_string();
     for (code, sentence, is_final) in [
         (Some(RefusalCode::NodeResponds), "in any words", true),
-        (None, &of_earlier_release, true),
-        (Some(RefusalCode::NotDeclared), &of_earlier_release, false),
+        (Some(RefusalCode::NotDeclared), &responds, false),
         (None, "in any words", false),
     ] {
         let answers = [Ok(plan(Some(1))), refusal(code, sentence), Ok(plan(None))];

@@ -97,9 +97,8 @@ impl State {
             return false;
         };
         let is_in_channel_to = |group| self.channels.has_message_for(group, queue, message_group);
-        let home_may_forward = self.cluster.rules.wait_for_forwarding_home()
-            && !spread.has_stopped_forwarding()
-            && !is_injected(Bug::UpgradeOvertakesHome);
+        let home_may_forward =
+            self.cluster.rules.wait_for_forwarding_home() && !spread.has_stopped_forwarding();
         // Cases 1 to 4 of the table at the top of this file.
         let could_overtake = spread.is_handing_over
             || is_in_channel_to(home)

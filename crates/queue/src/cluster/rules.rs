@@ -5,6 +5,8 @@
 //! every node supports the next version. Code whose behavior differs between versions asks the methods of
 //! [`RulesVersion`].
 //!
+//! No request is served under rules below [`RulesVersion::OLDEST_SERVED`], so only this crate knows those: see `replay.rs`.
+//!
 //! | rules | what changes | first release |
 //! |---|---|---|
 //! | 1 | | 0.1.0 |
@@ -74,161 +76,6 @@ impl RulesVersion {
         }
     }
 
-    /// Whether the log records the callers of management commands.
-    pub fn record_requesters(self) -> bool {
-        self.0 >= 2
-    }
-
-    /// Whether queues match SQS in details that differed in the first release.
-    pub(crate) fn match_sqs_exactly(self) -> bool {
-        self.0 >= 3
-    }
-
-    /// Whether there are topics.
-    pub fn supports_topics(self) -> bool {
-        self.0 >= 4
-    }
-
-    /// Whether there are access keys of clients.
-    pub fn supports_access_keys(self) -> bool {
-        self.0 >= 5
-    }
-
-    /// Whether the cluster has secrets of its own, message bodies can be encrypted, and access keys can have
-    /// policies.
-    pub fn supports_encryption(self) -> bool {
-        self.0 >= 6
-    }
-
-    /// Whether the state holds the nodes of the cluster.
-    pub fn supports_members(self) -> bool {
-        self.0 >= 7
-    }
-
-    /// Whether content-based deduplication uses the SHA-256 of the plaintext even if the body is encrypted.
-    pub fn deduplicate_by_body(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether a new delay of a FIFO queue applies to messages that are already delayed.
-    pub fn delay_waiting_messages(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether `exists` in a filter policy treats missing and empty values as SNS does.
-    pub fn filter_missing_values(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether subscriptions of HTTP endpoints store the URL of the service, get a new token when they end, and can
-    /// be protected by `AuthenticateOnUnsubscribe`.
-    pub fn supports_subscription_links(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether a new version of a contract may also add optional properties to its definitions.
-    pub fn extend_definitions(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether CancelMessageMoveTask distinguishes a deleted source queue from an unknown task.
-    pub fn reports_deleted_move_source(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether single dead letters can be returned to their source queues.
-    pub fn return_single_dead_letters(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether policies are evaluated with [all condition keys](crate::cluster::legacy_policies).
-    pub fn supports_all_condition_keys(self) -> bool {
-        self.0 >= 8
-    }
-
-    /// Whether the cluster can get [queue groups](crate::directory).
-    pub fn supports_queue_groups(self) -> bool {
-        self.0 >= 9
-    }
-
-    /// Whether filter policies may be [extended](zonemq_filter::FilterPolicy::is_extended).
-    pub fn supports_extended_filters(self) -> bool {
-        self.0 >= 10
-    }
-
-    /// Whether new access policies may have AWS partitions other than `aws` in ARNs, default values of variables, and
-    /// condition keys that requests never have.
-    pub fn supports_partitions(self) -> bool {
-        self.0 >= 10
-    }
-
-    /// Whether ConfirmSubscription accepts a token with the ARN of any topic in its region.
-    pub fn confirm_by_region(self) -> bool {
-        self.0 >= 10
-    }
-
-    /// Whether access keys have a [revision](crate::cluster::access_keys::AccessKeys::revision).
-    pub(crate) fn count_key_changes(self) -> bool {
-        self.0 >= 11
-    }
-
-    /// Whether a FIFO queue deduplicates the copy of a published message by the time of the publish.
-    pub(crate) fn deduplicate_by_publish_time(self) -> bool {
-        self.0 >= 11
-    }
-
-    /// Whether a node hands a long poll to the leader as a whole, in a session of its own.
-    pub fn supports_whole_long_polls(self) -> bool {
-        self.0 >= 11
-    }
-
-    /// Whether messages can be deleted by their ids.
-    pub fn supports_deletes_by_id(self) -> bool {
-        self.0 >= 11
-    }
-
-    /// Whether queues can be [spread](crate::spread).
-    pub fn supports_spread_queues(self) -> bool {
-        self.0 >= 12
-    }
-
-    /// Whether the origin of a message for a spread FIFO queue delivers it to the owner of its message group itself,
-    /// instead of having the home forward it. Nodes then also know the requests and reports that this needs.
-    pub fn deliver_to_owners(self) -> bool {
-        self.0 >= 13
-    }
-
-    /// Whether origins send through the home of a spread FIFO queue until the home
-    /// [has stopped forwarding](crate::spread::Spread::has_stopped_forwarding).
-    pub(crate) fn wait_for_forwarding_home(self) -> bool {
-        self.0 >= 14
-    }
-
-    /// Whether a home that lacks a spread queue can ask all sending groups if that queue was deleted.
-    pub fn ask_senders_about_deletions(self) -> bool {
-        self.0 >= 14
-    }
-
-    /// Whether a dead letter in a standard queue records when it arrived there.
-    pub(crate) fn keep_time_of_move(self) -> bool {
-        self.0 >= 14
-    }
-
-    /// Whether the log can hold [a limit for the size of a receive](crate::command::Request::max_bytes).
-    pub fn limit_bytes_of_receives(self) -> bool {
-        self.0 >= 14
-    }
-
-    /// Whether the clock can [skip time](crate::command::Command::SkipTime) without making messages expire.
-    pub fn supports_skipped_time(self) -> bool {
-        self.0 >= 15
-    }
-
-    /// Whether [e-mail addresses](crate::topics::endpoint::Endpoint::Email) can be subscribed.
-    pub fn supports_email_subscriptions(self) -> bool {
-        self.0 >= 16
-    }
-
     /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Before, each node evaluates the
     /// filter policies when it applies a publish, and the policy of a queue stops no topic.
     pub fn log_decisions(self) -> bool {
@@ -248,26 +95,6 @@ impl RulesVersion {
     /// Whether each deleted queue, and the move tasks of each queue, are parts of their own in a snapshot.
     pub(crate) fn split_snapshot_metadata(self) -> bool {
         self.0 >= 17
-    }
-
-    /// Whether every node compresses waiting messages in memory. No command depends on this, only the estimate of memory.
-    pub(crate) fn count_packed_messages(self) -> bool {
-        self.0 >= 16
-    }
-
-    /// Whether a build that knows these rules accepts receipt handles with dots.
-    pub fn supports_dots_in_handles(self) -> bool {
-        self.0 >= 13
-    }
-
-    /// Whether a build that knows these rules answers the requests with which a backup file is made.
-    pub fn supports_backup_files(self) -> bool {
-        self.0 >= 13
-    }
-
-    /// Whether a home that a recovery has set back takes the newer settings of a partition.
-    pub(crate) fn restore_newest_settings(self) -> bool {
-        self.0 >= 13
     }
 
     /// Whether each send skips a message key. Only the simulator's extra version does this, so that replicas that
@@ -320,6 +147,13 @@ impl Cluster {
         if to == self.rules.step_towards(to) {
             self.rules = to;
         }
+    }
+
+    /// The next step towards the [oldest rules that are served](RulesVersion::OLDEST_SERVED), if these are not in force.
+    /// It must not wait for all voters, since a dead one could never be removed.
+    pub fn step_to_served_rules(&self) -> Option<RulesVersion> {
+        let goal = RulesVersion::OLDEST_SERVED;
+        (self.rules < goal).then(|| self.rules.step_towards(goal))
     }
 
     /// Returns the voters that block the upgrade to the next rules version. Such a voter runs a build that does not

@@ -136,8 +136,6 @@ pub(crate) struct FairOrder {
     in_flight: u64,
     /// The heap memory that the entries of `groups` own.
     memory: MemoryCounter,
-    /// The extra memory that a node of release 0.4 needs for the messages of groups that went to the back.
-    unpacked: MemoryCounter,
 }
 
 impl FairOrder {
@@ -175,14 +173,6 @@ impl FairOrder {
             + self.back.memory_bytes()
             + self.quiet.memory_bytes()
             + self.groups.memory_bytes()
-    }
-
-    /// The memory of this order on a node of release 0.4, which has a map entry for each message that went to the back.
-    pub(crate) fn unpacked_bytes(&self) -> usize {
-        const ENTRY_BYTES: usize = 29;
-        self.memory_bytes() - self.back.memory_bytes()
-            + self.back.len() * ENTRY_BYTES
-            + self.unpacked.bytes()
     }
 
     /// The number of noisy groups.
@@ -292,11 +282,8 @@ impl FairOrder {
         let group = self.groups.get_or_default(name);
         let before = group.index_entry();
         let bytes = group.memory_bytes(name);
-        let saved = group.back.extra_unpacked_bytes();
         change(group);
         self.memory.replace(bytes, group.memory_bytes(name));
-        self.unpacked
-            .replace(saved, group.back.extra_unpacked_bytes());
         let after = group.index_entry();
         if after == IndexEntry::Absent
             && let Some(until) = group.noisy_until.take()
@@ -384,7 +371,6 @@ impl FairOrder {
         let groups = self.groups.clone();
         for (name, group) in groups.iter() {
             self.memory.add(group.memory_bytes(name));
-            self.unpacked.add(group.back.extra_unpacked_bytes());
             if let Some(until) = group.noisy_until {
                 self.noisy_until.insert((until, Arc::clone(name)));
             }

@@ -1,11 +1,8 @@
 //! Estimates the memory of the messages of a queue, and lets them share equal names.
-//!
-//! The [glossary](crate#glossary) explains *rules*.
 
 use std::sync::Arc;
 
 use super::{Messages, Order, StoredMessage};
-use crate::cluster::rules::RulesVersion;
 use crate::time::Millis;
 
 /// An estimate of how much a packed message grows when it is received a few times and becomes a dead letter.
@@ -38,22 +35,15 @@ impl Messages {
         matches!(&self.order, Order::Fifo { attempts, .. } if attempts.has_expired(time))
     }
 
-    /// The approximate memory of the messages and their indexes, in bytes. Before rules 16, some nodes may not
-    /// [pack](super::pages) messages, so the estimate is for such a node.
-    pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> usize {
-        let is_packed = rules.count_packed_messages();
+    /// The approximate memory of the messages and their indexes, in bytes.
+    pub(crate) fn memory_bytes(&self) -> usize {
         let order = match &self.order {
-            Order::Standard(order) if is_packed => order.memory_bytes(),
-            Order::Standard(order) => order.unpacked_bytes(),
+            Order::Standard(order) => order.memory_bytes(),
             Order::Fifo { order, attempts } => order.memory_bytes() + attempts.memory_bytes(),
         };
-        let messages = if is_packed {
-            self.by_key.memory_bytes() + self.dead_letters_by_age.memory_bytes()
-        } else {
-            self.by_key.unpacked_bytes() + self.dead_letters_by_age.unpacked_bytes()
-        };
         order
-            + messages
+            + self.by_key.memory_bytes()
+            + self.dead_letters_by_age.memory_bytes()
             + self.by_arrival.memory_bytes()
             + self.delayed.memory_bytes()
             + self.delayed_names.bytes()
@@ -62,11 +52,8 @@ impl Messages {
     }
 
     /// The extra memory that the [packed](super::pages) messages would need as dead letters. Open messages need none,
-    /// being larger than a packed dead letter already. The result is 0 before rules 16.
-    pub(crate) fn dead_letter_growth_bytes(&self, rules: RulesVersion) -> u64 {
-        if !rules.count_packed_messages() {
-            return 0;
-        }
+    /// being larger than a packed dead letter already.
+    pub(crate) fn dead_letter_growth_bytes(&self) -> u64 {
         let in_groups = match &self.order {
             Order::Standard(order) => order.visible_in_groups(),
             Order::Fifo { .. } => 0,

@@ -28,7 +28,7 @@ use zonemq_bug_injection::{Limit, limit};
 
 use super::stored_message::{DeadLetterHistory, StoredMessage};
 use crate::collections::key_set::{KEYS_IN_A_WORD, keys_in};
-use crate::collections::memory::{MemoryCounter, allocation_bytes, tree_bytes};
+use crate::collections::memory::{MemoryCounter, tree_bytes};
 use crate::ids::MessageKey;
 use crate::message::ContentLocation;
 
@@ -80,8 +80,6 @@ struct Totals {
     content_bytes: u64,
     /// The number of messages with a [`DeadLetterHistory`].
     histories: usize,
-    /// The heap memory that the optional fields of all messages would take if all were open.
-    allocations: MemoryCounter,
 }
 
 impl Totals {
@@ -89,14 +87,12 @@ impl Totals {
         self.len += 1;
         self.content_bytes += u64::from(message.content.length);
         self.histories += usize::from(message.history().is_some());
-        self.allocations.add(message.memory_bytes());
     }
 
     fn subtract(&mut self, message: &StoredMessage) {
         self.len -= 1;
         self.content_bytes -= u64::from(message.content.length);
         self.histories -= usize::from(message.history().is_some());
-        self.allocations.subtract(message.memory_bytes());
     }
 }
 
@@ -422,21 +418,6 @@ impl Pages {
         self.memory.bytes()
             + tree_bytes::<(PageNumber, usize)>(self.open.len())
             + tree_bytes::<(PageNumber, PackedPart)>(self.packed.len())
-    }
-
-    /// The memory of the messages on a node of release 0.4, which packs none, and keeps the histories in a separate map.
-    pub(crate) fn unpacked_bytes(&self) -> usize {
-        /// The bytes by which an entry of the map of histories is larger than a boxed history.
-        const HISTORY_BYTES: usize = 13;
-        let each = allocation_bytes(64 * size_of::<StoredMessage>()) / 64;
-        let pages = self.open.len() + self.packed.len();
-        let bytes = usize::try_from(self.len()).unwrap_or(0) * each
-            + self.totals.allocations.bytes()
-            + self.totals.histories * HISTORY_BYTES
-            + pages * Page::EMPTY_BYTES
-            + tree_bytes::<(PageNumber, usize)>(pages);
-        // Pages with few messages have spare capacity.
-        bytes.max(self.memory_bytes())
     }
 
     fn read_all(&self) -> impl Iterator<Item = (MessageKey, Cow<'_, StoredMessage>)> {

@@ -8,7 +8,6 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::cluster::rules::RulesVersion;
 use crate::collections::paged_map::PagedMap;
 use crate::command::CommandError;
 use crate::ids::{QueueId, QueueKey};
@@ -51,14 +50,14 @@ impl Partition {
     }
 
     /// The approximate memory of the messages and deduplication ids, in bytes.
-    pub(crate) fn memory_bytes(&self, rules: RulesVersion) -> u64 {
-        (self.messages.memory_bytes(rules) + self.deduplication.memory_bytes()) as u64
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        (self.messages.memory_bytes() + self.deduplication.memory_bytes()) as u64
     }
 
     /// The memory that is kept free so that all messages can become dead letters. It is 0 without a redrive policy.
-    pub(crate) fn reserved_bytes(&self, rules: RulesVersion) -> u64 {
+    pub(crate) fn reserved_bytes(&self) -> u64 {
         let policy = self.attributes.redrive_policy.as_ref();
-        policy.map_or(0, |_| self.messages.dead_letter_growth_bytes(rules))
+        policy.map_or(0, |_| self.messages.dead_letter_growth_bytes())
     }
 
     /// Removes all messages, and clears the deduplication memory.

@@ -41,8 +41,8 @@ const LENGTH: usize = 1 + 8 + 8 + 4 + 8 + CHECKSUM_LENGTH;
 const CHECKSUM_LENGTH: usize = 4;
 
 impl ReceiptHandle {
-    /// The handle as plain base64url, with dashes. Nodes of release 0.2 accept only this form.
-    pub fn with_dashes(&self) -> String {
+    /// The handle as plain base64url. Clients can still hold handles of this form from before an upgrade.
+    fn with_dashes(&self) -> String {
         let mut bytes = [0; LENGTH];
         let mut rest = &mut bytes[..];
         rest.put_u8(VERSION);

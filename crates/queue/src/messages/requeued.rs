@@ -126,18 +126,6 @@ impl Requeued {
             Requeued::Many(it) => allocation_bytes(size_of::<Bitmaps>()) + it.words.memory_bytes(),
         }
     }
-
-    /// The extra memory that these messages take on a node of release 0.4, which has a map from positions to keys.
-    pub(super) fn extra_unpacked_bytes(&self) -> usize {
-        const SMALLEST_MAP_BYTES: usize = 304;
-        const ENTRY_BYTES: usize = 18;
-        match self.len() {
-            0 => 0,
-            len => SMALLEST_MAP_BYTES
-                .max(len * ENTRY_BYTES)
-                .saturating_sub(self.memory_bytes()),
-        }
-    }
 }
 
 #[cfg(test)]

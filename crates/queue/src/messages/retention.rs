@@ -76,12 +76,6 @@ impl DeadLettersByAge {
         );
         self.by_age.memory_bytes() + self.by_page.memory_bytes()
     }
-
-    /// The memory of the index on a node of release 0.4, which has an entry for each dead letter.
-    pub(super) fn unpacked_bytes(&self) -> usize {
-        const ENTRY_BYTES: usize = 18;
-        usize::try_from(self.len).unwrap_or(0) * ENTRY_BYTES
-    }
 }
 
 impl Messages {

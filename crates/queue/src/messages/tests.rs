@@ -105,7 +105,7 @@ fn a_drained_backlog_frees_its_memory() {
         }
     }
     assert_eq!(taken, 20_000);
-    assert_eq!(backlog.messages().memory_bytes(RulesVersion::NEWEST), 0);
+    assert_eq!(backlog.messages().memory_bytes(), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }
 
@@ -118,6 +118,6 @@ fn a_purged_backlog_frees_its_memory() {
         cooldown: Cooldown::Off,
     });
     purged.expect("purged");
-    assert_eq!(backlog.messages().memory_bytes(RulesVersion::NEWEST), 0);
+    assert_eq!(backlog.messages().memory_bytes(), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);
 }

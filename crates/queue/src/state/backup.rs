@@ -67,25 +67,8 @@ impl State {
     /// Turns this state into group 0 of a new cluster with the given id, whose queue groups are all on `node`. The
     /// cluster records its members when it has a leader, like any new cluster.
     pub fn begin_cluster(&mut self, id: u128, node: u64, paused_webhooks: &[String]) {
-        // Under older rules, the other nodes could never join, and so never agree to newer ones.
-        while !self.cluster.rules.supports_members() {
-            self.raise_rules(self.cluster.rules.next());
-        }
         let queue_groups = self.directory().all_groups().skip(1);
         self.members = Members::placing(queue_groups.map(|_| vec![node]).collect());
         self.access_keys.begin_cluster(id, paused_webhooks);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nodes_can_join_a_cluster_that_is_restored_from_the_oldest_rules() {
-        let mut state = State::default();
-        assert!(!state.cluster().rules.supports_members());
-        state.begin_cluster(1, 1, &[]);
-        assert!(state.cluster().rules.supports_members());
     }
 }

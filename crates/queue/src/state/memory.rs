@@ -15,8 +15,7 @@ use crate::time::Millis;
 const EXPIRED_ID_GRACE_MILLIS: u64 = 30_000;
 
 impl State {
-    /// The approximate memory of the whole state, in bytes. Before rules 16, some nodes may not compress waiting
-    /// messages. The estimate is then for such a node, so that none runs out of memory during an upgrade or a downgrade.
+    /// The approximate memory of the whole state, in bytes.
     pub fn memory_bytes(&self) -> u64 {
         let queues: usize = self.catalog.iter().map(|(_, it)| it.memory_bytes()).sum();
         let grants = self.guarded_queues.iter().map(|(_, it)| it.size_bytes());
@@ -25,22 +24,22 @@ impl State {
             + self.channels.memory_bytes()
             + self.sessions.memory_bytes();
         let partitions = self.partitions.iter();
-        let messages = partitions.map(|(_, it)| it.memory_bytes(self.cluster.rules));
+        let messages = partitions.map(|(_, it)| it.memory_bytes());
         messages.sum::<u64>() + (queues + others) as u64
     }
 
     /// The extra memory that the state needs if all messages in queues with a redrive policy become dead letters.
     pub fn reserved_bytes(&self) -> u64 {
         let partitions = self.partitions.iter();
-        let each = partitions.map(|(_, it)| it.reserved_bytes(self.cluster.rules));
+        let each = partitions.map(|(_, it)| it.reserved_bytes());
         each.sum()
     }
 
     /// The approximate memory of the messages, deduplication ids and receive attempts of each queue, including the
     /// outboxes of HTTP endpoints, with its [reserve](Self::reserved_bytes). It is 0 for a queue that has none.
     pub fn memory_of_queues(&self) -> impl Iterator<Item = (&QueueKey, u64)> {
-        let (partitions, rules) = (self.partitions.iter(), self.cluster.rules);
-        partitions.map(move |(key, it)| (key, it.memory_bytes(rules) + it.reserved_bytes(rules)))
+        let partitions = self.partitions.iter();
+        partitions.map(|(key, it)| (key, it.memory_bytes() + it.reserved_bytes()))
     }
 
     /// The FIFO queues with deduplication ids or receive attempts that expired at least 30 seconds before `stamp`. A

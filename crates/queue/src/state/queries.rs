@@ -189,8 +189,8 @@ impl State {
     /// `None` if messages are not encrypted. A send to a queue that does not exist is logged too, so it gets the default key.
     pub fn master_key_of_queue(&self, queue: &QueueKey) -> Option<String> {
         match self.catalog.find(queue) {
-            Ok(entry) => self.master_key(entry.attributes.encryption.master_key()?),
-            Err(_) => self.master_key(""),
+            Ok(entry) => entry.attributes.encryption.master_key().map(str::to_owned),
+            Err(_) => Some(String::new()),
         }
     }
 
@@ -204,7 +204,7 @@ impl State {
                 let filter = it.filter.as_ref();
                 filter.is_some_and(|filter| filter.scope() == FilterScope::MessageBody)
             });
-        self.master_key(master_key).filter(|_| !nodes_read_bodies)
+        (!nodes_read_bodies).then(|| master_key.to_owned())
     }
 
     /// The access policy of a queue. The outer `None` means that the queue does not exist.
@@ -244,11 +244,6 @@ impl State {
         let partitions = self.partitions.iter();
         let queued = partitions.map(|(_, partition)| partition.messages.content_bytes());
         queued.sum::<u64>() + self.channels.bytes()
-    }
-
-    fn master_key(&self, name: &str) -> Option<String> {
-        let knows = self.cluster.rules.supports_encryption();
-        knows.then(|| name.to_owned())
     }
 
     /// Running move tasks with their source queues. The leader proposes

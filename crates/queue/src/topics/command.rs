@@ -14,9 +14,7 @@ use crate::queues::attributes::Tags;
 use crate::topics::endpoint::{
     Confirmation, EmailProtocol, HttpEndpoint, NewSubscriber, Scheme, Token,
 };
-use crate::topics::subscription::{
-    DeliveryFormat, Filter, FilterScope, Subscription, SubscriptionOptions,
-};
+use crate::topics::subscription::{DeliveryFormat, FilterScope, Subscription, SubscriptionOptions};
 
 /// Attributes of a topic by SNS name.
 pub type TopicAttributes = BTreeMap<String, String>;
@@ -215,22 +213,6 @@ impl TopicCommand {
             | TopicCommand::Tag { topic, .. }
             | TopicCommand::Untag { topic, .. }
             | TopicCommand::ListTags { topic, .. } => Some(topic),
-        }
-    }
-
-    /// Whether the command sets an [extended filter policy](Filter::is_extended).
-    pub fn sets_extended_filter(&self) -> bool {
-        let has_one =
-            |it: &SubscriptionOptions| it.filter.as_ref().is_some_and(Filter::is_extended);
-        match self {
-            TopicCommand::Subscribe { wanted, .. } => has_one(wanted),
-            TopicCommand::SubscribeWith { subscriber, .. }
-            | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => has_one(&subscriber.wanted),
-            TopicCommand::SetSubscription {
-                change: SubscriptionChange::Filter(Some(text)),
-                ..
-            } => Filter::parse(text, FilterScope::MessageBody).is_ok_and(|it| it.is_extended()),
-            _ => false,
         }
     }
 

@@ -210,7 +210,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let rules = self.cluster.rules;
-        if rules.supports_encryption() {
+        if rules.keep_ended_subscriptions() {
             let token = Token(Identity::derived(context.nonce, context.ordinal, 0).id.0);
             let token = rules.supports_subscription_links().then_some(token);
             self.topics

@@ -160,12 +160,6 @@ impl Filter {
         &self.text
     }
 
-    /// Whether the policy uses syntax that only nodes with [extended filters](RulesVersion::supports_extended_filters)
-    /// can parse.
-    pub fn is_extended(&self) -> bool {
-        self.policy.is_extended()
-    }
-
     pub(super) fn digest(&self) -> &[u8] {
         &self.digest
     }

@@ -224,7 +224,7 @@ impl Fixture {
         let mut fixture = Fixture {
             logged: LoggedState::new(rules),
             model: Model {
-                applies_new_delays: rules.delay_waiting_messages(),
+                applies_new_delays: rules > BEFORE_NEW_DELAYS,
                 ..Model::default()
             },
             given: Vec::new(),

@@ -206,7 +206,7 @@ impl<F: DiskFile> CheckedBackup<F> {
 /// does. The new cluster takes its time from the wall clocks, and would count that span as the age of its messages.
 fn skip_lag(state: &mut State, created_at: Millis) {
     let lag = created_at.millis_since(state.latest_stamp());
-    if lag > millis(MAX_CLOCK_OFFSET) && state.cluster().rules.supports_skipped_time() {
+    if lag > millis(MAX_CLOCK_OFFSET) {
         state.apply(&correction(created_at, lag), &[]);
     }
 }

@@ -82,7 +82,7 @@ impl Elections {
     }
 
     /// The delegation of the next heartbeats to the node, if all followers have answered the last one. The cluster's
-    /// own group delegates only once there are queue groups: until then, nodes of earlier releases may take part in it.
+    /// own group delegates only once there are queue groups.
     fn delegation(
         &self,
         applied: &Applied,

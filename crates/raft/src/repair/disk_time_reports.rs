@@ -77,7 +77,6 @@ async fn inform(peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed
 }
 
 async fn send_time(peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
-    // Older releases answer this request and ignore its content.
     let message = Bytes::from(codec::encode(&time));
     let call = peers.call(peer, Service::Acknowledged, GroupId::CLUSTER, message);
     let knows = matches!(timeout(REPLY_TIMEOUT, call).await, Ok(Ok(_)));

@@ -37,7 +37,7 @@ pub struct ForwardedRequest {
     /// The request, as given to [`crate::Peers::forward`] or [`crate::Peers::inspect`].
     pub request: Bytes,
     pub reply: ReplyTo,
-    /// The [`Lease`] of a forwarded client request. `None` for a view, or if the sender runs an earlier release.
+    /// The [`Lease`] of a forwarded client request. `None` for a view, or a request without one.
     pub lease: Option<Lease>,
 }
 

@@ -115,7 +115,7 @@ services! {
     IdleHeartbeat = 17 on Control,
     /// The state and the message bodies of a group, for the node that makes a backup.
     Backup = 18 on Snapshot,
-    /// Log entries that are damaged on the client's side. Releases before 0.4.0 close the connection.
+    /// Log entries that are damaged on the client's side.
     Entries = 19 on Snapshot,
     /// Which forwarded calls are still open. Only for a node that has sent a [`FrameContent::Grant`].
     Renewal = 20 on Control,

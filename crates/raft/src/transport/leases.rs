@@ -46,7 +46,7 @@ pub(crate) struct Leases {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The grant that the next calls begin with. Callers of earlier releases send none.
+    /// The grant that the next calls begin with. `None` before the first.
     grant: Option<Grant>,
     /// The duration of the last request for renewals, plus half of the extra pause for many calls.
     round_trip: Duration,

@@ -142,8 +142,6 @@ pub(crate) struct Selection {
     pub(crate) signatures: Signatures,
     /// The sums of the received bodies, if they are shared with other requests.
     shared_sums: Option<Vec<BodyMd5>>,
-    /// Whether receipt handles are written for nodes of an earlier release.
-    pub(crate) has_dashes: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -200,7 +198,6 @@ impl Selection {
             certificate_host: caller.certificate_host().map(str::to_owned),
             signatures: Signatures::default(),
             shared_sums: None,
-            has_dashes: false,
         }
     }
 
@@ -260,11 +257,7 @@ impl Selection {
             .collect();
         Delivery {
             message_id: message.id.to_string(),
-            receipt_handle: if self.has_dashes {
-                message.receipt_handle.with_dashes()
-            } else {
-                message.receipt_handle.to_string()
-            },
+            receipt_handle: message.receipt_handle.to_string(),
             md5_of_body,
             body: content.body,
             attributes,

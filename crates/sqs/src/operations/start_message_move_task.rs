@@ -115,11 +115,7 @@ pub(super) fn task_of(
     Ok((source, number_of(&parts.task_id).map(MoveTaskId)))
 }
 
-/// The number in a task id. The id is a UUID, as in AWS, or a plain number in handles from the first release.
+/// The number in a task id, which is a UUID as in AWS.
 fn number_of(task_id: &str) -> Option<u64> {
-    let hexadecimal: String = task_id.split('-').collect();
-    if hexadecimal.len() == task_id.len() {
-        return task_id.parse().ok();
-    }
-    u64::from_str_radix(&hexadecimal, 16).ok()
+    u64::from_str_radix(&task_id.replace('-', ""), 16).ok()
 }

@@ -310,32 +310,3 @@ async fn concurrent_appends_share_a_write_and_complete_in_order() {
     assert!(syncs < 500, "{syncs} writes for 1000 appends");
     wal.close().await;
 }
-
-#[tokio::test]
-#[expect(deprecated, reason = "these names are under test")]
-async fn deprecated_api_aliases_still_write_and_read_a_log() {
-    use zonemq_wal::{Progress, StoppedLog, Stretch, Stretched, stretches};
-
-    let folder = tempfile::tempdir().expect("a folder");
-    let (wal, _) = open(folder.path()).await;
-    let (done, durable) = tokio::sync::oneshot::channel();
-    wal.append_alone(
-        vec![entry(1, 10)],
-        Box::new(|result| drop(done.send(result))),
-    );
-    durable.await.expect("answered").expect("durable");
-    assert!(wal.look_after().await.is_none());
-    wal.close().await;
-
-    let log = folder.path().join("log");
-    let stopped = StoppedLog::read(&RealWorld::new(), &log, &Progress::default()).await;
-    let stopped = stopped.expect("readable");
-    assert!(stopped.recovered.groups.contains_key(&GROUP));
-    let files = std::fs::read_dir(&log).expect("listed").flatten();
-    let mut found = files.flat_map(|file| {
-        // A segment that was being prepared may be gone by now.
-        let bytes = Bytes::from(std::fs::read(file.path()).unwrap_or_default());
-        stretches(&file.file_name().to_string_lossy(), &bytes).unwrap_or_default()
-    });
-    assert!(found.any(|it: Stretch| it.what == Stretched::Record(entry(1, 10))));
-}

@@ -155,17 +155,11 @@ pub(crate) async fn ask_directly(view: &View) -> anyhow::Result<Vec<Status>> {
     Ok(statuses)
 }
 
-/// The statuses of a node and of all that it reaches. An earlier release tells only its own.
+/// The statuses of a node and of all that it reaches.
 async fn ask_through(view: &View, node: &ViewedNode) -> Vec<Status> {
     let client = view.client.with_timeout(SURVEY_TIMEOUT).signing(None);
     let all = client.get(&node.url("/admin/statuses")).await;
-    if let Ok(all) = all.and_then(|response| response.json()) {
-        return all;
-    }
-    let own = client.get(&node.url("/admin/status")).await;
-    own.and_then(|response| response.json())
-        .into_iter()
-        .collect()
+    all.and_then(|response| response.json()).unwrap_or_default()
 }
 
 fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {

@@ -63,11 +63,6 @@ impl View {
             .map_err(|error| no_response(endpoint, error))?
             .json()
             .map_err(|_| anyhow!("{endpoint} is not a zonemq node"))?;
-        if status.members.is_empty() {
-            return Err(Failure::Usage(format!(
-                "{endpoint} runs an older release, which does not list the other nodes"
-            )));
-        }
         // On its own machine, a node may give 127.0.0.1 access that it denies to its other address.
         let (scheme, _) = endpoint.split_once("://").unwrap_or_default();
         let nodes = status.members.into_iter().map(|member| ViewedNode {

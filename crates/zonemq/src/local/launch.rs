@@ -103,11 +103,7 @@ pub(crate) fn start(
     if let Some(Tls::Auto) = cluster.service.tls {
         command.args(["--tls", "auto"]);
     }
-    // A running cluster that an older release started has no key.
-    let key = folder.key_file();
-    if key.exists() {
-        command.arg("--cluster-key").arg(key);
-    }
+    command.arg("--cluster-key").arg(folder.key_file());
     if let Some(keys) = &cluster.kms_keys {
         command.arg("--kms-keys").arg(keys);
     }

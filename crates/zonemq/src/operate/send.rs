@@ -306,7 +306,6 @@ impl Service {
             self.url,
             utf8_percent_encode(name, NON_ALPHANUMERIC)
         );
-        // An earlier release has no such path.
         let advice = self
             .client
             .get(&url)

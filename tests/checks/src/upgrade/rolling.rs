@@ -19,7 +19,7 @@ use crate::upgrade::topic_settings::TopicSettings;
 
 #[derive(Args, Clone, Debug)]
 pub struct RollingArgs {
-    /// The program of an earlier release with the same peer handshake
+    /// The program of the last release
     #[arg(long, value_name = "PROGRAM")]
     pub from: PathBuf,
     /// Senders, each with one message in flight
@@ -31,10 +31,6 @@ pub struct RollingArgs {
 }
 
 const NODES: [u64; 3] = [1, 2, 3];
-/// The rules version that added topics.
-const WITH_TOPICS: u64 = 4;
-/// The one that added wildcards to filter policies.
-const WITH_WILDCARDS: u64 = 10;
 const RAISED_WITHIN: Duration = Duration::from_mins(1);
 const COMPARED_EVERY: u64 = 8192;
 const COMPARED_WITHIN: Duration = Duration::from_mins(1);
@@ -53,12 +49,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     let mut senders = Senders::start(std::slice::from_ref(&client), &url, args.clients);
     senders.acknowledge(args.sends).await;
     let before = admin_status(&cluster, 1).await;
-    let has_wildcards = before["rules"].as_u64() >= Some(WITH_WILDCARDS);
-    let settings = if before["rules"].as_u64() >= Some(WITH_TOPICS) {
-        Some(TopicSettings::store(&cluster, has_wildcards).await)
-    } else {
-        None
-    };
+    let settings = TopicSettings::store(&cluster).await;
     for node in NODES {
         cluster.terminate(node).await;
         senders.acknowledge(args.sends).await;
@@ -74,12 +65,12 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
             // The states of the two releases are compared too.
             let last = admin_status(&cluster, node).await["last_log_index"].as_u64();
             passes_comparison(&cluster, last.unwrap_or_default()).await;
-            if let Some(settings) = &settings {
-                if !has_wildcards {
-                    settings.check_new_filter_waits(&cluster, report).await;
-                }
-                settings.check_beside_earlier_nodes(&cluster, report).await;
-            }
+            settings.check_beside_earlier_nodes(&cluster, report).await;
+            // Until all nodes have the new release, each can go back.
+            check_downgrade(&cluster, node, args).await;
+            cluster.terminate(node).await;
+            cluster.fault("restart", &format!("n{node}"));
+            cluster.caught_up().await;
         }
         let rules = admin_status(&cluster, node).await["rules"].clone();
         report.note(&format!("n{node} is upgraded; rules in force"), rules);
@@ -106,9 +97,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
         are_equal,
     );
 
-    if let Some(settings) = &settings {
-        settings.check_after_upgrade(&cluster, report).await?;
-    }
+    settings.check_after_upgrade(&cluster, report).await?;
     queue_groups::check_after_upgrade(&cluster, report).await;
 
     let outcome = senders.finish().await;
@@ -126,20 +115,23 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     );
 
     if admin_status(&cluster, 1).await["rules"] == before["rules"] {
-        check_downgrade(&cluster, args).await;
+        check_downgrade(&cluster, 3, args).await;
         Ok(())
     } else {
         check_refused_downgrade(&cluster, args, report).await
     }
 }
 
-/// Starts n3 with the earlier release, which has the same rules, and so must serve again.
-async fn check_downgrade(cluster: &TestCluster, args: &RollingArgs) {
-    cluster.terminate(3).await;
-    let restarted = cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
+/// Starts a node with the earlier release, which knows the rules in force, and so must serve again.
+async fn check_downgrade(cluster: &TestCluster, node: u64, args: &RollingArgs) {
+    cluster.terminate(node).await;
+    let restarted = cluster.run(
+        &args.from,
+        &["fault", "restart", &format!("n{node}"), "--no-watch"],
+    );
     assert!(restarted.status.success(), "{restarted:?}");
     cluster.caught_up().await;
-    change_queues(cluster, 3).await;
+    change_queues(cluster, node).await;
 }
 
 /// Starts n3 with the earlier release, which does not know the new rules.

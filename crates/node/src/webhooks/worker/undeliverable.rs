@@ -51,10 +51,8 @@ impl Worker {
         let until = self.failures.lock().overdue_until()?;
         let settings = self.settings()?;
         let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
-        let overdue = self.service.group.read(|state| {
-            let is_supported = state.cluster().rules.supports_deletes_by_id();
-            is_supported.then(|| state.visible_sent_by(&queue, until, STEP_MESSAGES))
-        })?;
+        let overdue =
+            (self.service.group).read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
         let mut bytes = 0;
         let step = overdue.into_iter().take_while(|it| {
             let fits = bytes < STEP_BYTES;

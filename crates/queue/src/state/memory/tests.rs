@@ -12,16 +12,10 @@ use crate::time::Seconds;
 use crate::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
 
 const COUNT: u64 = 3_200;
-/// The rules of the last release that does not pack messages.
-const UNPACKED: RulesVersion = RulesVersion(14);
 
 /// A state with a topic to which these queues are subscribed.
 fn subscribed(topic: &str, queues: &[&str]) -> LoggedState {
-    subscribed_under(RulesVersion::NEWEST, topic, queues)
-}
-
-fn subscribed_under(rules: RulesVersion, topic: &str, queues: &[&str]) -> LoggedState {
-    let mut logged = LoggedState::new(rules);
+    let mut logged = LoggedState::new(RulesVersion::NEWEST);
     let create = TopicCommand::Create {
         topic: topic_key(topic),
         attributes: TopicAttributes::default(),
@@ -97,23 +91,19 @@ fn fill(logged: &mut LoggedState, add: impl Fn(&mut LoggedState, u64, NewMessage
 }
 
 #[test]
-fn a_waiting_message_takes_at_most_40_bytes_and_counts_with_115_until_all_nodes_pack() {
-    for (rules, bytes) in [(RulesVersion::NEWEST, 30..41), (UNPACKED, 112..118)] {
-        let mut logged = subscribed_under(rules, "t", &["q"]);
-        fill(&mut logged, |logged, _, it| send(logged, "q", it));
-        assert_each_takes(logged, bytes);
-    }
+fn a_waiting_message_takes_at_most_40_bytes() {
+    let mut logged = subscribed("t", &["q"]);
+    fill(&mut logged, |logged, _, it| send(logged, "q", it));
+    assert_each_takes(logged, 30..41);
 }
 
 #[test]
-fn a_notification_takes_at_most_60_bytes_and_counts_with_165_until_all_nodes_pack() {
-    for (rules, bytes) in [(RulesVersion::NEWEST, 45..61), (UNPACKED, 160..170)] {
-        let mut logged = subscribed_under(rules, "t", &["q"]);
-        fill(&mut logged, |logged, _, it| {
-            publish(logged, "t", it, Part::Message);
-        });
-        assert_each_takes(logged, bytes);
-    }
+fn a_notification_takes_at_most_60_bytes() {
+    let mut logged = subscribed("t", &["q"]);
+    fill(&mut logged, |logged, _, it| {
+        publish(logged, "t", it, Part::Message);
+    });
+    assert_each_takes(logged, 45..61);
 }
 
 #[test]
@@ -144,22 +134,6 @@ fn create_with_redrive_policy(logged: &mut LoggedState) {
     };
     let create = testing::create_queue_with(queue_key("q"), attributes);
     logged.execute(create).unwrap();
-}
-
-#[test]
-fn a_backlog_with_a_redrive_policy_counts_with_no_more_than_on_a_node_that_does_not_pack() {
-    let mut states =
-        [RulesVersion::NEWEST, UNPACKED].map(|it| subscribed_under(it, "t", &["letters"]));
-    states.iter_mut().for_each(create_with_redrive_policy);
-    for count in 1..=1_500 {
-        let [packed, unpacked] = states.each_mut().map(|logged| {
-            send(logged, "q", testing::message("body"));
-            queued_bytes(logged)
-        });
-        // The indexes of a nearly empty queue differ by a few bytes.
-        let fits = count < 100 || packed <= unpacked;
-        assert!(fits, "{count}: {packed} bytes, and {unpacked} unpacked");
-    }
 }
 
 /// Fills the queue `q`, which has a dead-letter queue, with the given number of groups. Returns its size and its reserve for each message.
@@ -205,14 +179,6 @@ fn the_reserve_of_a_fair_queue_covers_its_dead_letters() {
         let letter = bytes_of_each(&mut logged);
         assert!(letter <= counted, "{letter} bytes, counted as {counted}");
     }
-}
-
-#[test]
-fn until_all_nodes_pack_nothing_is_reserved_and_a_dead_letter_counts_with_270_bytes() {
-    let mut logged = subscribed_under(UNPACKED, "t", &["letters"]);
-    assert_eq!(fill_with_redrive_policy(&mut logged, 0)[1], 0);
-    exhaust(&mut logged);
-    assert_each_takes(logged, 255..285);
 }
 
 #[test]

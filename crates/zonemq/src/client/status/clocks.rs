@@ -1,7 +1,6 @@
 //! The part of `zonemq status` about a queue time that is behind the wall clocks.
 
 use zonemq_admin::prediction::names;
-use zonemq_node::RulesVersion;
 
 use super::ClusterStatus;
 
@@ -16,24 +15,16 @@ impl ClusterStatus {
             seconds @ ..7_200 => format!("{} min", (seconds + 30) / 60),
             seconds => format!("{} h", (seconds + 1_800) / 3_600),
         };
-        let rules: Vec<u16> = self.nodes.iter().filter_map(|it| it.rules).collect();
-        if 2 * ahead.len() <= rules.len() {
+        let responding = self.nodes.iter().filter(|it| it.rules.is_some()).count();
+        if 2 * ahead.len() <= responding {
             return Some(format!(
                 "The clock of {} is {lag} ahead of the queue time: set that clock.",
                 names(&ahead)
             ));
         }
-        let first = if rules
-            .iter()
-            .all(|it| RulesVersion(*it).supports_skipped_time())
-        {
-            ""
-        } else {
-            "wait for the next rules version, then "
-        };
         Some(format!(
             "The queue time is {lag} behind the clocks of the nodes, as after the sleep of a virtual machine, so new messages \
-             get old timestamps. If the clocks are right, {first}stop all nodes and start them again. No message expires by that."
+             get old timestamps. If the clocks are right, stop all nodes and start them again. No message expires by that."
         ))
     }
 }
@@ -48,10 +39,10 @@ mod tests {
 
     #[test]
     fn restart_is_advised_only_if_most_clocks_are_ahead_of_the_queue_time() {
-        let advice = |ahead: u64, rules| {
+        let advice = |ahead: u64| {
             let nodes = (1..=3).map(|id| NodeStatus {
                 queue_time_lag_seconds: (id <= ahead).then_some(431_999),
-                rules: Some(rules),
+                rules: Some(16),
                 ..node(id, ReplicaCopy::Whole, 1)
             });
             let status = ClusterStatus {
@@ -60,9 +51,8 @@ mod tests {
             };
             status.clock_advice().unwrap_or_default()
         };
-        assert_eq!(advice(0, 15), "");
-        assert!(advice(1, 15).contains("n1 is 120 h ahead"));
-        assert!(advice(2, 15).contains("are right, stop all nodes"));
-        assert!(advice(3, 14).contains("wait for the next rules version"));
+        assert_eq!(advice(0), "");
+        assert!(advice(1).contains("n1 is 120 h ahead"));
+        assert!(advice(2).contains("are right, stop all nodes"));
     }
 }

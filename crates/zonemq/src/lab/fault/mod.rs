@@ -312,7 +312,6 @@ async fn act(
                 words: plan.description.clone(),
                 effects: effects.clone(),
                 left_millis: lasts.map(plan::millis),
-                // Earlier releases would reject these fields.
                 keeps_leaders: !workarounds.leave_slow_zones && before.leaves_slow_zones,
                 forbids_detours: !workarounds.take_detours && before.takes_detours,
             };

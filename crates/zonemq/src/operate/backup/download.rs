@@ -219,11 +219,6 @@ async fn from_node(
 fn refusal(node: &ViewedNode, status: StatusCode, text: &str) -> Failed {
     Failed::ForGood(match status {
         StatusCode::FORBIDDEN => forbidden(text),
-        StatusCode::NOT_FOUND => Failure::Usage(format!(
-            "n{} runs an earlier release, which cannot back up while it runs: stop it, and copy its folder with \
-             `zonemq backup NODE_FOLDER BACKUP`",
-            node.id
-        )),
         // It may be cut off from the other nodes.
         StatusCode::SERVICE_UNAVAILABLE => return Failed::Node(anyhow!("n{}: {text}", node.id)),
         _ => anyhow!("n{} responds with {status}: {text}", node.id).into(),

@@ -108,11 +108,6 @@ pub(crate) async fn webhooks(args: WebhooksArgs) -> Result<(), Failure> {
             print_line!("The cluster calls all HTTP endpoints that are subscribed.");
         }
         StatusCode::FORBIDDEN => return Err(forbidden(&response.message())),
-        StatusCode::NOT_FOUND => {
-            return Err(Failure::usage(
-                "the node runs an earlier release, which pauses no webhooks",
-            ));
-        }
         status => {
             return Err(anyhow!("the node responds with {status}: {}", response.message()).into());
         }

@@ -127,9 +127,6 @@ fn failure(error: RecoveryError<Failure>, view: &View) -> Failure {
         RecoveryError::Call(CallError::Refused(refused)) => match refused.status {
             StatusCode::CONFLICT => Failure::Usage(refused.sentence),
             StatusCode::FORBIDDEN => forbidden(&refused.sentence),
-            StatusCode::NOT_FOUND => Failure::usage(
-                "the node runs an earlier release: name the node whose data to keep, as in `zonemq recover n1`",
-            ),
             status => anyhow!("the node responds with {status}").into(),
         },
         RecoveryError::Call(CallError::Unreadable(error)) => error.into(),

@@ -17,7 +17,7 @@ use crate::http::Client;
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// News within this time share a post.
 const PAUSE: Duration = Duration::from_millis(100);
-/// A node of an earlier release, or one that wants the operator's signature, is asked again after this time.
+/// A node that wants the operator's signature is asked again after this time.
 const AFTER_REFUSAL: Duration = Duration::from_mins(1);
 /// Of the calls that wait for a post, as JSON. A node takes twice as much.
 const MAX_WAITING_BYTES: usize = 1 << 20;
