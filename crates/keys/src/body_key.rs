@@ -96,7 +96,6 @@ impl DataKey {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hex::to_hex;
 
     fn master() -> MasterKey {
         MasterKey::new(Secret::new([7; KEY_BYTES]))
@@ -135,11 +134,11 @@ mod tests {
             .data_key(1)
             .encrypt(nonce(2), &mut message, 6);
         assert_eq!(
-            to_hex(&message[6..]),
+            hex::encode(&message[6..]),
             "8ae31ad30d83f65a6b4c367cb8039e5bc81de878"
         );
         assert_eq!(
-            to_hex(&master().fingerprint(b"text")),
+            hex::encode(master().fingerprint(b"text")),
             "fb963563191614261d024ee3636e335f1777741f365e6cd335fd3ad31300472e"
         );
     }

@@ -8,7 +8,6 @@
 use ring::hkdf;
 
 use crate::console_pass::TokenPurpose;
-use crate::hex::{from_hex, to_hex};
 use crate::secret::Secret;
 
 /// The start of the line with the key. The digit is the version of the key and of everything that is derived from it.
@@ -92,13 +91,15 @@ impl ClusterKey {
 
     /// Reads the text that [`to_text`](Self::to_text) has written. The file may have been edited since.
     pub fn parse(text: &str) -> Result<ClusterKey, InvalidClusterKey> {
-        let lines = text.trim_start_matches('\u{feff}').lines();
+        let lines = text.lines();
         let mut keys = lines.filter_map(|line| line.trim().strip_prefix(PREFIX));
         let digits = keys.next().ok_or(InvalidClusterKey::Missing)?;
         if keys.next().is_some() {
             return Err(InvalidClusterKey::Several);
         }
-        let bytes = from_hex(digits).and_then(|bytes| bytes.try_into().ok());
+        let bytes = hex::decode(digits)
+            .ok()
+            .and_then(|bytes| bytes.try_into().ok());
         let bytes = bytes.ok_or(InvalidClusterKey::Malformed)?;
         Ok(ClusterKey::new(bytes))
     }
@@ -107,7 +108,7 @@ impl ClusterKey {
     pub fn to_text(&self) -> String {
         format!(
             "# The key of a zonemq cluster. Each of its nodes has this file, and nobody else.\n{PREFIX}{}\n",
-            to_hex(self.0.expose())
+            hex::encode(self.0.expose())
         )
     }
 
@@ -132,21 +133,21 @@ impl ClusterKey {
         AccessKey {
             id: format!(
                 "{ROOT_KEY_PREFIX}{}",
-                to_hex(&id.expose()[..6]).to_uppercase()
+                hex::encode(&id.expose()[..6]).to_uppercase()
             ),
-            secret: Secret::new(to_hex(&secret.expose()[..20])),
+            secret: Secret::new(hex::encode(&secret.expose()[..20])),
         }
     }
 
     /// The secret without which `MiniStack` refuses a request, as a text for a header.
     pub fn bridge_secret(&self) -> Secret<String> {
-        Secret::new(to_hex(self.derive(Purpose::Bridge).expose()))
+        Secret::new(hex::encode(self.derive(Purpose::Bridge).expose()))
     }
 
     /// A public name for the key: eight digits, for logs.
     pub fn fingerprint(&self) -> String {
         let derived = self.derive(Purpose::Fingerprint);
-        to_hex(&derived.expose()[..4])
+        hex::encode(&derived.expose()[..4])
     }
 }
 
@@ -164,7 +165,7 @@ mod tests {
         assert_eq!(key().fingerprint(), "3e3895d8");
         let of_node = key().derive(Purpose::Node(2));
         assert_eq!(
-            to_hex(of_node.expose()),
+            hex::encode(of_node.expose()),
             "6c8e7d136891d348fc95b31e19d76166d1c53694c223e5ef64dbff082922ccc6"
         );
     }
@@ -185,7 +186,6 @@ mod tests {
         let saved = [
             text.clone(),
             text.replace('\n', "\r\n"),
-            format!("\u{feff}{text}"),
             text.trim_end().to_owned(),
             format!("  {}  \n\n", text.lines().last().unwrap()),
         ];

@@ -8,7 +8,6 @@
 use ring::hmac;
 
 use crate::cluster_key::{ClusterKey, Purpose};
-use crate::hex::{from_hex, to_hex};
 
 /// What a pass gives access to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,14 +32,14 @@ impl Passes {
     /// Creates a pass that is valid until this time, in seconds since 1970.
     pub fn issue(&self, until: u64) -> String {
         let mac = hmac::sign(&self.0, &until.to_be_bytes());
-        format!("{until}-{}", to_hex(mac.as_ref()))
+        format!("{until}-{}", hex::encode(mac.as_ref()))
     }
 
     /// Whether the pass is authentic and still valid.
     pub fn admits(&self, pass: &str, now: u64) -> bool {
         let read = || {
             let (until, mac) = pass.split_once('-')?;
-            Some((until.parse::<u64>().ok()?, from_hex(mac)?))
+            Some((until.parse::<u64>().ok()?, hex::decode(mac).ok()?))
         };
         read().is_some_and(|(until, mac)| {
             now <= until && hmac::verify(&self.0, &until.to_be_bytes(), &mac).is_ok()

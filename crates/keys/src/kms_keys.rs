@@ -10,7 +10,6 @@
 use std::collections::BTreeMap;
 
 use crate::body_key::MasterKey;
-use crate::hex::from_hex;
 use crate::secret::Secret;
 
 const DISABLED: &str = "disabled";
@@ -45,7 +44,7 @@ impl KmsKeys {
     /// Reads a key file.
     pub fn parse(text: &str) -> Result<KmsKeys, InvalidKmsKeys> {
         let mut keys = BTreeMap::new();
-        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+        for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
@@ -57,7 +56,9 @@ impl KmsKeys {
                 keys.insert(name, KmsKey::Disabled);
                 continue;
             }
-            let bytes = from_hex(key).and_then(|bytes| bytes.try_into().ok());
+            let bytes = hex::decode(key)
+                .ok()
+                .and_then(|bytes| bytes.try_into().ok());
             let key = MasterKey::new(Secret::new(bytes.ok_or(invalid)?));
             match keys.entry(name).or_insert(KmsKey::Enabled(Vec::new())) {
                 KmsKey::Enabled(keys) => keys.push(key),
@@ -90,7 +91,7 @@ mod tests {
     fn key_files_list_the_newest_key_first() {
         let (new, old) = ("ab".repeat(32), "cd".repeat(32));
         let text = format!(
-            "\u{feff}# of orders\r\nalias/orders {new}\r\n\n  alias/orders\t{old}  \nalias/old disabled\n"
+            "# of orders\r\nalias/orders {new}\r\n\n  alias/orders\t{old}  \nalias/old disabled\n"
         );
         let keys = KmsKeys::parse(&text).expect("keys");
         let Some(KmsKey::Enabled(orders)) = keys.get("alias/orders") else {

@@ -4,7 +4,6 @@
 mod body_key;
 mod cluster_key;
 mod console_pass;
-mod hex;
 mod kms_keys;
 mod router_key;
 mod seal;
@@ -13,7 +12,6 @@ mod secret;
 pub use body_key::{DataKey, MasterKey, WrongKey};
 pub use cluster_key::{AccessKey, ClusterKey, InvalidClusterKey, Purpose, ROOT_KEY_PREFIX};
 pub use console_pass::{Passes, TokenPurpose};
-pub use hex::{from_hex, to_hex};
 pub use kms_keys::{InvalidKmsKeys, KmsKey, KmsKeys, master_key_name};
 pub use router_key::RouterKey;
 pub use seal::{Sealer, UnsealError};

@@ -3,7 +3,6 @@
 use ring::hmac;
 
 use crate::cluster_key::{ClusterKey, Purpose};
-use crate::hex::{from_hex, to_hex};
 
 /// Signs and verifies what a router says about a caller.
 #[derive(Clone, Debug)]
@@ -18,11 +17,11 @@ impl RouterKey {
 
     /// The HMAC of a text, in hexadecimal digits.
     pub fn sign(&self, text: &str) -> String {
-        to_hex(hmac::sign(&self.0, text.as_bytes()).as_ref())
+        hex::encode(hmac::sign(&self.0, text.as_bytes()).as_ref())
     }
 
     /// Whether this key has signed the text.
     pub fn has_signed(&self, text: &str, signature: &str) -> bool {
-        from_hex(signature).is_some_and(|mac| hmac::verify(&self.0, text.as_bytes(), &mac).is_ok())
+        hex::decode(signature).is_ok_and(|mac| hmac::verify(&self.0, text.as_bytes(), &mac).is_ok())
     }
 }

@@ -3,58 +3,41 @@
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// All addresses with the same prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Subnet {
-    bits: u128,
-    mask: u128,
-}
+pub struct Subnet(IpNet);
 
 /// The text is not a network in CIDR notation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it must be an address or network such as 10.0.0.0/8, 192.168.1.7 or fd00::/8")]
 pub struct InvalidSubnet;
 
-/// Length of the prefix of IPv4-mapped IPv6 addresses, which systems report if a socket accepts both versions.
-const V4_PREFIX: u32 = 96;
-
-fn bits_of(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
-    }
-}
-
 impl Subnet {
-    /// Whether the network contains this address.
+    /// Whether the network contains this address, in either of its forms: systems report IPv4-mapped IPv6 addresses if a
+    /// socket accepts both versions.
     pub fn contains(&self, address: IpAddr) -> bool {
-        bits_of(address) & self.mask == self.bits
+        match address.to_canonical() {
+            IpAddr::V4(it) if self.0.addr().is_ipv6() => {
+                self.0.contains(&IpAddr::from(it.to_ipv6_mapped()))
+            }
+            it => self.0.contains(&it),
+        }
     }
 }
 
 impl FromStr for Subnet {
     type Err = InvalidSubnet;
 
+    /// Stored policies can have forms that the parser of `IpNet` refuses, such as a single address.
     fn from_str(text: &str) -> Result<Subnet, InvalidSubnet> {
-        let (address, length) = match text.split_once('/') {
-            Some((address, length)) => (address, Some(length)),
-            None => (text, None),
+        let subnet = match text.split_once('/') {
+            Some((address, length)) => (address.parse().ok().zip(length.parse().ok()))
+                .and_then(|(address, length)| IpNet::new(address, length).ok()),
+            None => text.parse::<IpAddr>().ok().map(IpNet::from),
         };
-        let address: IpAddr = address.parse().map_err(|_| InvalidSubnet)?;
-        let before = if address.is_ipv4() { V4_PREFIX } else { 0 };
-        let length: u32 = match length {
-            Some(length) => length.parse().map_err(|_| InvalidSubnet)?,
-            None => u128::BITS - before,
-        };
-        if length > u128::BITS - before {
-            return Err(InvalidSubnet);
-        }
-        let free = u128::BITS - before - length;
-        let mask = u128::MAX.checked_shl(free).unwrap_or(0);
-        Ok(Subnet {
-            bits: bits_of(address) & mask,
-            mask,
-        })
+        subnet.map(|it| Subnet(it.trunc())).ok_or(InvalidSubnet)
     }
 }
 

@@ -4,22 +4,12 @@ use std::io::{self, ErrorKind};
 
 /// Decodes the text of a file.
 pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
-    let no_text = |why: &str| io::Error::new(ErrorKind::InvalidData, why.to_owned());
-    let units = |unit: fn([u8; 2]) -> u16, rest: &[u8]| {
-        let (pairs, odd) = rest.as_chunks();
-        let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
-        match String::from_utf16(&units) {
-            Ok(text) if odd.is_empty() => Ok(text),
-            _ => Err(no_text("it is not valid UTF-16: save it as UTF-8")),
+    match encoding_rs::UTF_8.decode(bytes) {
+        (text, _, false) => Ok(text.into_owned()),
+        (_, encoding, true) => {
+            let why = format!("it is not {}: save it as UTF-8", encoding.name());
+            Err(io::Error::new(ErrorKind::InvalidData, why))
         }
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
-        text => match std::str::from_utf8(text) {
-            Ok(text) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
-            Err(_) => Err(no_text("it is not UTF-8: save it as UTF-8")),
-        },
     }
 }
 

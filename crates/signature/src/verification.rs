@@ -6,7 +6,6 @@ use bytes::Bytes;
 use http::header::{AUTHORIZATION, DATE, HOST};
 use http::{HeaderMap, HeaderName, Request};
 use ring::{digest, hmac};
-use zonemq_keys::{from_hex, to_hex};
 
 use crate::canonical::{Canonical, decode};
 use crate::forwarded::called;
@@ -150,8 +149,8 @@ impl Claim {
     ) -> Result<Signer, Refusal> {
         self.check_service(service)?;
         self.check_time(now)?;
-        let body_hash = to_hex(digest::digest(&digest::SHA256, request.body()).as_ref());
-        let signature = from_hex(&self.signature).unwrap_or_default();
+        let body_hash = hex::encode(digest::digest(&digest::SHA256, request.body()).as_ref());
+        let signature = hex::decode(&self.signature).unwrap_or_default();
         let has_valid_hash = body_hash_matches(request.headers(), &body_hash);
         let check = |canonical_request: String| {
             let string_to_sign = self.string_to_sign(&canonical_request);
@@ -191,7 +190,7 @@ impl Claim {
     /// The `Authorization` header for this request, signed with this key. All signed headers, including `Host`,
     /// must already be set.
     pub(crate) fn authorize(&self, key: &SigningKey, request: &Request<Bytes>) -> String {
-        let body_hash = to_hex(digest::digest(&digest::SHA256, request.body()).as_ref());
+        let body_hash = hex::encode(digest::digest(&digest::SHA256, request.body()).as_ref());
         let canonical = Canonical::of(request, &self.signed_headers, &body_hash);
         let string_to_sign = canonical
             .requests()
@@ -210,7 +209,7 @@ impl Claim {
         format!(
             "{ALGORITHM} Credential={access_key}/{day}/{region}/{service}/{REQUEST}, \
              SignedHeaders={signed_headers}, Signature={}",
-            to_hex(signature.as_ref())
+            hex::encode(signature.as_ref())
         )
     }
 
@@ -253,7 +252,7 @@ impl Claim {
             service,
             ..
         } = self;
-        let hash = to_hex(hash.as_ref());
+        let hash = hex::encode(hash.as_ref());
         [
             ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", REQUEST, "\n", &hash,
         ]

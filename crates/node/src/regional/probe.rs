@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
-use zonemq_keys::{ClusterKey, Sealer, from_hex, to_hex};
+use zonemq_keys::{ClusterKey, Sealer};
 use zonemq_world::{Host, World};
 
 use super::caller::Routed;
@@ -44,9 +44,9 @@ pub(super) struct Report {
     pub(super) leads: bool,
     /// The API addresses of all nodes, including those that are leaving.
     pub(super) members: Vec<String>,
-    /// The name and id of the node's cluster. Missing in release 0.3, and while the node has no data.
+    /// The name and id of the node's cluster. Missing while the node has no data.
     pub(super) cluster: Option<String>,
-    /// The node's clock, on which the router dates its grants (see `leases.rs`). Missing in release 0.3.
+    /// The node's clock, on which the router dates its grants (see `leases.rs`).
     pub(super) clock_millis: Option<u64>,
     #[serde(default, skip_serializing_if = "FailingServices::is_empty")]
     pub(super) failing_services: FailingServices,
@@ -62,7 +62,7 @@ impl SealedCertificate {
     /// Decrypts the certificate. Returns `None` if the node does not have this cluster key.
     pub(super) fn open(&self, key: &ClusterKey) -> Option<Certificate> {
         let sealer = Sealer::of_cluster(key);
-        let open = |sealed: &String| sealer.open(SEAL_LABEL, &from_hex(sealed)?).ok();
+        let open = |sealed: &String| sealer.open(SEAL_LABEL, &hex::decode(sealed).ok()?).ok();
         let pem = self.sealed.iter().find_map(open)?;
         Certificate::from_pem(pem.expose(), pem.expose()).ok()
     }
@@ -146,7 +146,7 @@ async fn certificate(
     let pem = issue_for_router(&node, names).await?;
     let seal = |key: &ClusterKey| {
         let nonce = nonce(node.world.random());
-        to_hex(&Sealer::of_cluster(key).seal(SEAL_LABEL, pem.expose().as_bytes(), nonce))
+        hex::encode(Sealer::of_cluster(key).seal(SEAL_LABEL, pem.expose().as_bytes(), nonce))
     };
     let sealed = node.config.cluster_keys.iter().map(seal).collect();
     Ok(Json(SealedCertificate { sealed }))

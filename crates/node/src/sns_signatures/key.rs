@@ -10,7 +10,7 @@ use rsa::rand_core::{TryCryptoRng, TryRng};
 use rsa::sha2::{Digest, Sha256};
 use rsa::{Pkcs1v15Sign, PrivateKey};
 use sha1::Sha1;
-use zonemq_keys::{Secret, to_hex};
+use zonemq_keys::Secret;
 use zonemq_sqs::shared::SignatureVersion;
 use zonemq_world::Random;
 
@@ -63,7 +63,7 @@ impl SigningKey {
             for_sha1: PrivateKey::from_pkcs8_der(der)?,
             for_sha256,
             certificate: certificate.pem(),
-            fingerprint: to_hex(&fingerprint[..16]),
+            fingerprint: hex::encode(&fingerprint[..16]),
         })
     }
 

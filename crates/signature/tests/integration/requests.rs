@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Request};
 use proptest::prelude::*;
 use ring::hmac;
-use zonemq_keys::{AccessKey, Secret, to_hex};
+use zonemq_keys::{AccessKey, Secret};
 use zonemq_signature::{Claim, Refusal, Signature, UnixSeconds};
 
 const NOW: UnixSeconds = UnixSeconds(1_800_000_000);
@@ -59,7 +59,7 @@ fn presigned(path: &str) -> Request<Bytes> {
     let parts = ["20270115", "eu-west-1", "sqs", "aws4_request"];
     let first = format!("AWS4{SECRET}").into_bytes();
     let key = parts.iter().fold(first, |key, part| sign(&key, part));
-    signed_with(&to_hex(&sign(&key, &string_to_sign)))
+    signed_with(&hex::encode(sign(&key, &string_to_sign)))
 }
 
 fn refused(change: impl FnOnce(&mut Request<Bytes>)) -> Refusal {

@@ -41,7 +41,7 @@ pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
 
 /// Replaces bytes that are not text.
 pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
-    decode(bytes).unwrap_or_else(|_| with_line_feeds(String::from_utf8_lossy(bytes).into_owned()))
+    with_line_feeds(encoding_rs::UTF_8.decode(bytes).0.into_owned())
 }
 
 /// If lines end with CR alone, a parser takes the whole file for the comment in its first line.

@@ -18,8 +18,6 @@ const DELIMITERS: [u8; 3] = *b",;\t";
 const SEPARATORS: &str = ",;\"<>";
 const BEFORE_LINK: &str = "([{'`*|“„‘«";
 const AFTER_LINK: &str = ")]}'`*|”“’».!?:";
-/// The characters from 0x80 to 0x9f. All others are those of Latin-1.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
 /// Reads the file. Excel's plain "CSV" is in the code page of its Windows.
 pub(super) fn read(path: &Path) -> io::Result<String> {
@@ -34,9 +32,7 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
                 "note: {} is not UTF-8, and is read as Windows-1252: if names look wrong, save it as UTF-8",
                 path.display()
             );
-            let upper = |byte: u8| WINDOWS_1252.chars().nth(byte.checked_sub(0x80)?.into());
-            let text = bytes.iter().map(|it| upper(*it).unwrap_or((*it).into()));
-            text_file::decode(text.collect::<String>().as_bytes())
+            text_file::decode(encoding_rs::WINDOWS_1252.decode(&bytes).0.as_bytes())
         }
     })
 }
