@@ -1,5 +1,5 @@
 //! Why a node refuses a recovery or a change of members, for programs. The body of such a response is a sentence for
-//! people, which earlier releases print as it is, so the code travels in headers.
+//! people, so the code travels in headers.
 
 /// The header with the [`RefusalCode`].
 pub const CODE_HEADER: &str = "zonemq-refusal";

@@ -1,6 +1,6 @@
 //! The bodies of requests to the admin API. Field names are part of the API.
 //!
-//! Nodes reject fields that they do not know. So an optional field that an earlier release lacks is sent only if it is set.
+//! Nodes reject fields that they do not know. So an optional field that the last release lacks is sent only if it is set.
 
 use std::net::IpAddr;
 

@@ -1,7 +1,7 @@
 //! JSON responses under `/admin` that the command line reads.
 //!
-//! Field names are part of the API. The command line also reads nodes of earlier releases, so a field that was added
-//! later is an `Option` or has a default.
+//! Field names are part of the API. The command line also reads nodes of the last release, so a new field
+//! is an `Option` or has a default.
 
 #![allow(missing_docs)]
 

@@ -1,7 +1,7 @@
 //! The kinds of messages between nodes that are not addressed to one Raft group.
 //!
 //! A frame has a group id, but no field for a kind. So each kind is sent to a reserved id that no real group has, and
-//! earlier releases refuse an id that they do not know. The numbers are part of the wire protocol: never change one.
+//! a node refuses an id that it does not know. The numbers are part of the wire protocol: never change one.
 
 use zonemq_raft::GroupId;
 

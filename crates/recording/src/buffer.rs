@@ -112,7 +112,7 @@ pub struct Recorded {
     pub(crate) faults_before: Vec<EventKind>,
     /// The events, ordered by time.
     pub events: Vec<Event>,
-    /// Those about elections stand apart, because earlier releases cannot read a list that has one.
+    /// Those about elections stand apart on the wire.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) elections: Vec<Event>,
 }

@@ -114,6 +114,9 @@ pub enum RecoveryRefused {
     /// There is nothing to continue from.
     #[error("no node that responds has any data. {}", NextStep::Restore)]
     NoData,
+    /// A node does not list its replicas, so its data would count as lost.
+    #[error("n{0} runs a release that is too old for this: start it with this release")]
+    EarlierRelease(u64),
 }
 
 impl RecoveryRefused {
@@ -126,6 +129,7 @@ impl RecoveryRefused {
             }
             RecoveryRefused::NotDeclared(_) => (RefusalCode::NotDeclared, BTreeSet::new()),
             RecoveryRefused::NoData => (RefusalCode::NoData, BTreeSet::new()),
+            RecoveryRefused::EarlierRelease(node) => (RefusalCode::EarlierRelease, [*node].into()),
         }
     }
 }
@@ -136,6 +140,9 @@ pub fn plan_recovery(
     statuses: &[Status],
     request: &RecoveryRequest,
 ) -> Result<RecoveryPlan, RecoveryRefused> {
+    if let Some(old) = statuses.iter().find(|status| status.replicas.is_none()) {
+        return Err(RecoveryRefused::EarlierRelease(old.id));
+    }
     let reports = Reports::of(statuses);
     let diagnosis = Diagnosis::of(&reports);
     if let Some(node) = request

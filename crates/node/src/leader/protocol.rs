@@ -23,8 +23,7 @@ pub(crate) enum LeaderRequest {
     /// groups.
     Check(Option<Box<Requester>>, Box<Command>),
     /// Wait until the leader's node has applied the entry with this index in the cluster's own group, and the leader's
-    /// group follows it. Earlier releases do not know this request, so with one group it is sent for `/admin/reset`
-    /// only.
+    /// group follows it.
     CatchUp(u64),
     /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
     ExecutePart(Option<Box<Requester>>, Box<Request>),

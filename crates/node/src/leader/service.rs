@@ -10,9 +10,11 @@ use tokio::sync::{Notify, mpsc};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::message::{Content, ContentLocation};
+use zonemq_queue::state::State;
 use zonemq_raft::{CopyState, EntryEvents, Group, Leadership, ProposeError};
 
 use super::arrivals::Arrivals;
@@ -91,10 +93,8 @@ impl LeaderService {
             }
             Box::pin(self.prepare_queue_group(cluster)).await?;
             self.refuse_if_set_back(request.queue())?;
-        } else {
-            while let Some(to) = self.group.read(|it| it.cluster().step_to_served_rules()) {
-                Box::pin(self.propose_own(Command::RaiseRules { to })).await?;
-            }
+        } else if self.step_to_served_rules().is_some() {
+            Box::pin(self.raise_to_served_rules()).await?;
         }
         if let Some(request) = request.proposal_mut().filter(|it| it.id.is_resumable()) {
             self.choose_id(request).await?;
@@ -180,6 +180,25 @@ impl LeaderService {
             self.message_counters.count(counted, reply, now);
         }
         Ok(reply)
+    }
+
+    fn step_to_served_rules(&self) -> Option<RulesVersion> {
+        self.group.read(|it| it.cluster().step_to_served_rules())
+    }
+
+    /// Raises the rules of a new cluster, or of the data of an old release, since no request is served under them.
+    async fn raise_to_served_rules(&self) -> Result<(), ProposeError> {
+        while let Some(to) = self.step_to_served_rules() {
+            self.propose_own(Command::RaiseRules { to }).await?;
+            if to == RulesVersion::OLDEST_SERVED && !self.group.read(State::is_new) {
+                tracing::warn!(
+                    rules = to.0,
+                    "the oldest rules that this release serves are put in force, whatever --raise-rules says: a node \
+                     that does not know them stops"
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Whether a request that the policies do not allow may be denied. It may not if an earlier attempt was executed

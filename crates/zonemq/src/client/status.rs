@@ -119,6 +119,14 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
         .filter(|id| view.named().is_some_and(|it| it.id != *id))
         .collect();
     statuses.extend(relayed);
+    // The diagnosis would take the data of such a node for lost, and advise a recovery.
+    if let Some(old) = statuses.iter().find(|it| it.replicas.is_none()) {
+        anyhow::bail!(
+            "n{} runs a release that is too old for this command: use the program of that release, or stop all nodes \
+             and start them with this one",
+            old.id
+        );
+    }
     Ok(ClusterStatus {
         unreachable,
         ..summarize(view, statuses)

@@ -47,16 +47,13 @@ struct Trace {
     queue: Option<String>,
     message: Option<Message>,
     entry: Option<EntryPosition>,
-    /// Missing in older releases.
     #[serde(default)]
     copies: Vec<String>,
-    /// Missing in older releases.
     #[serde(default)]
     on_its_way_to: Vec<String>,
-    /// What happened to the message while this node led. Missing in older releases.
+    /// What happened to the message while this node led.
     #[serde(default)]
     life: Vec<TimelineEvent>,
-    /// Missing in older releases.
     life_now_millis: Option<u64>,
 }
 

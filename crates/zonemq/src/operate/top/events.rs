@@ -23,7 +23,6 @@ const MAX_BYTES: usize = 32 << 20;
 pub(super) struct ClusterView {
     pub(super) from: u64,
     pub(super) nodes: Vec<Node>,
-    /// Missing in earlier releases.
     pub(super) diagnosis: Option<Diagnosis>,
 }
 
