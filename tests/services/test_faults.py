@@ -81,7 +81,7 @@ keys = set()
 eventually(lambda: keys.update(map(key_of, app.take("work"))) or len(keys) == 200)
 """
     code, printed = under_with(THREE_ZONES, sys.executable, "-c", script)
-    assert code == 0 and "is lost" not in printed, printed
+    assert code == 0 and "an event for" not in printed, printed
 
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])

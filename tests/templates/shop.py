@@ -99,7 +99,11 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         shop, count = Shop(sys.argv[1], os.environ["AWS_ENDPOINT_URL"], folder), int(sys.argv[2])
         shop.deploy()
-    eventually(shop.is_idle)
+    # The test event of the bucket is handled before any request of SQS starts a scenario.
+    mappings = shop.app.functions.list_event_source_mappings
+    eventually(
+        lambda: "OK" in [it["LastProcessingResult"] for it in mappings()["EventSourceMappings"]]
+    )
     for number in range(count):
         shop.upload(str(number))
         time.sleep(0.1)

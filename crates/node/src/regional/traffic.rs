@@ -7,13 +7,14 @@ use axum::http::{HeaderValue, Request, StatusCode};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
+use zonemq_sqs::shared::signed_service;
 
 use crate::api::forwarding::ServiceCall;
 
 /// An event in the life of a request at the router.
 #[derive(Debug)]
 pub enum Traffic {
-    /// A request has arrived.
+    /// A request has arrived that is not for STS.
     Began {
         /// The request's `User-Agent` header.
         user_agent: Option<HeaderValue>,
@@ -49,8 +50,11 @@ impl Pending {
         traffic: &mpsc::Sender<Traffic>,
         request: &Request<Bytes>,
     ) -> Pending {
-        let user_agent = request.headers().get(USER_AGENT).cloned();
-        let _ = traffic.send(Traffic::Began { user_agent }).await;
+        // Tools such as the CDK ask for their identity long before the application runs.
+        if signed_service(request) != Some("sts") {
+            let user_agent = request.headers().get(USER_AGENT).cloned();
+            let _ = traffic.send(Traffic::Began { user_agent }).await;
+        }
         let exchange = Exchange {
             request: request.clone(),
             began: Instant::now(),
