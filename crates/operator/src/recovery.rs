@@ -181,7 +181,7 @@ impl<'s, S: Session> Recovery<'s, S> {
         loop {
             match self.ask(request).await {
                 Err(CallError::Refused(refused))
-                    if self.may_pass(&refused)
+                    if Self::may_pass(&refused)
                         && self.session.now() < until
                         && !is_injected(Bug::RecoveryStopsHalfway) =>
                 {
@@ -195,7 +195,7 @@ impl<'s, S: Session> Recovery<'s, S> {
 
     /// Whether a refusal is worth repeating. A node that was declared destroyed and responds must not be removed if it
     /// falls silent again.
-    fn may_pass(&self, refused: &Refused) -> bool {
+    fn may_pass(refused: &Refused) -> bool {
         let responds = refused.code == Some(RefusalCode::NodeResponds);
         let has_changed_nothing = matches!(
             refused.status,

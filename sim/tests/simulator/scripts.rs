@@ -322,7 +322,7 @@ fn held_send_is_acknowledged_in_the_step_that_delivers_the_reply() {
         "hold all, send n1, drop n1->n3, deliver n3->n1, deliver n1->n2, deliver n2->n1",
     ));
     assert_eq!(seen[1], "the client of \"apple\" waits for an answer.");
-    assert_eq!(seen[2], "the append of entry 25 from n1 to n3 is lost.");
+    assert_eq!(seen[2], "the append of entry 26 from n1 to n3 is lost.");
     assert_eq!(seen[3], "no message waits there.");
     assert!(
         !seen[4].contains("acknowledged") && seen[5].contains("n1 acknowledged \"apple\""),

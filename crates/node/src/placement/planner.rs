@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole, Placement};
 use zonemq_queue::command::Command;
+use zonemq_queue::state::State;
 use zonemq_raft::LogThrottle;
 
 use super::context::PlacementContext;
@@ -76,7 +77,7 @@ async fn next(
     members: &Members,
     warnings: &LogThrottle,
 ) -> Option<Command> {
-    let spreading = node.groups.cluster().read(|state| state.spreading());
+    let spreading = node.groups.cluster().read(State::spreading);
     if let Some(wanted) = node.config.spreading
         && spreading.is_none()
     {
