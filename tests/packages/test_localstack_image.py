@@ -187,7 +187,7 @@ aws sqs create-queue --queue-name orders
 
 def test_the_cli_calls_the_container_for_each_service_unless_it_is_given_an_endpoint(start):
     config = "[default]\nignore_configured_endpoint_urls = true\n"
-    container = start({"/root/.aws/config": config}, AWS_ENDPOINT_URL="")
+    container = start({"/root/.aws/config": config}, AWS_ENDPOINT_URL="", SERVICES="sqs,sns")
     for call in ("aws s3 ls", "awslocal dynamodb list-tables"):
         refused = container.attempt(call)
         assert refused.returncode != 0 and "SERVICES" in refused.stderr, refused

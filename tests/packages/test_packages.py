@@ -304,8 +304,8 @@ def test_the_image_with_faults_disabled_refuses_them_and_reads_its_queue_file(co
 @needs_root
 @pytest.mark.parametrize("command", ["container", "test"])
 def test_the_image_keeps_messages_if_an_elasticmq_file_says_so(container, command):
-    files = {"opt/elasticmq.conf": "messages-storage { enabled = true }"}
-    assert "warning: /opt/elasticmq.conf" not in container(CREATE + SEND_ONE, [command], files)
+    files = {"opt/elasticmq.conf": "messages-storage { enabled = true }, queues { orders {} }"}
+    assert "warning: /opt/elasticmq.conf" not in container(SEND_ONE, [command], files)
     assert "<Body>shoes" in container(RECEIVE, [command])
 
 
