@@ -4,7 +4,7 @@
 //! change. It has a line for each log, with a hash for each rules version. That covers the state after every entry.
 //!
 //! `tests/replay/logs.bin` has the entries of the scripts, as they were when they were recorded.
-//! `RECORD=1 cargo t --test queue-integration replay` adds new scripts, new cases and new rules, and changes nothing else.
+//! `REWRITE=1 cargo t --test queue-integration replay` adds new scripts, new cases and new rules, and changes nothing else.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -62,7 +62,7 @@ fn recorded_logs(records: bool) -> BTreeMap<String, Vec<Entry>> {
 
 #[test]
 fn logs_of_all_released_rules_give_their_recorded_states() {
-    let records = std::env::var_os("RECORD").is_some();
+    let records = std::env::var_os("REWRITE").is_some();
     let released = || (1..=RulesVersion::OLDEST_SERVED.0).map(RulesVersion);
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, log) in recorded_logs(records) {

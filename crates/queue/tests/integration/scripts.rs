@@ -34,17 +34,23 @@ use crate::script_events::print_event;
 #[test]
 fn scripted_commands_produce_the_recorded_output() {
     walk("tests/rules", |file| {
-        let mut script = Script::new();
+        let mut script = Script::new(RulesVersion::NEWEST);
         file.run(|step| Ok::<_, Infallible>(script.step(step)));
     });
 }
 
-/// The entries of each script, by its name.
+/// The entries of each script under the rules of the last release, by its name. The output can differ under these, so
+/// this needs `REWRITE=1`, and works on copies.
 pub(crate) fn logs() -> Vec<(String, Vec<Entry>)> {
+    let copy = concat!(env!("CARGO_TARGET_TMPDIR"), "/script.txt");
     let files = std::fs::read_dir("tests/rules").unwrap();
     let logs = files.map(|file| {
-        let (path, mut script) = (file.unwrap().path(), Script::new());
-        walk(path.to_str().unwrap(), |file| {
+        let (path, mut script) = (
+            file.unwrap().path(),
+            Script::new(RulesVersion::OLDEST_SERVED),
+        );
+        std::fs::copy(&path, copy).unwrap();
+        walk(copy, |file| {
             file.run(|step| Ok::<_, Infallible>(script.step(step)));
         });
         let name = path.file_stem().unwrap().display().to_string();
@@ -55,6 +61,8 @@ pub(crate) fn logs() -> Vec<(String, Vec<Entry>)> {
 
 /// Executes the steps of one script.
 struct Script {
+    /// The rules, unless the script names others.
+    rules: RulesVersion,
     groups: Groups,
     now: Millis,
     /// How far the clocks of groups are ahead.
@@ -67,9 +75,10 @@ struct Script {
 }
 
 impl Script {
-    fn new() -> Self {
+    fn new(rules: RulesVersion) -> Self {
         Script {
-            groups: Groups::new(RulesVersion::NEWEST, 0),
+            rules,
+            groups: Groups::new(rules, 0),
             now: Millis(0),
             skews: BTreeMap::new(),
             deliveries: Vec::new(),
@@ -91,7 +100,7 @@ impl Script {
             }
             // Only as the first step. The input has names, whose groups are shown.
             "in-groups" => {
-                let rules = rules(step, "rules").unwrap_or(RulesVersion::NEWEST);
+                let rules = rules(step, "rules").unwrap_or(self.rules);
                 self.groups = Groups::new(rules, number(step, "number").expect("a number"));
                 let group =
                     |name| format!("{name} is in group {}", self.group_of(&queue_key(name)).0);
@@ -127,10 +136,8 @@ impl Script {
             }
             "flush" => format!("{} items", self.groups.flush(self.now)),
             "abandon" => {
-                self.groups.found(
-                    RulesVersion::NEWEST,
-                    GroupId(number(step, "group").expect("a group")),
-                );
+                self.groups
+                    .found(self.rules, GroupId(number(step, "group").expect("a group")));
                 "done".to_owned()
             }
             "advance-clock" => {
