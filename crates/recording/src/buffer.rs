@@ -112,7 +112,7 @@ pub struct Recorded {
     pub(crate) faults_before: Vec<EventKind>,
     /// The events, ordered by time.
     pub events: Vec<Event>,
-    /// Those about elections stand apart on the wire.
+    /// The events about elections, which have a list of their own on the wire.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) elections: Vec<Event>,
 }

@@ -1,4 +1,4 @@
-//! What the nodes report, sorted by group.
+//! The statuses of the nodes, with their replicas sorted by Raft group.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -86,7 +86,7 @@ impl ActiveFaults {
         FailingServices::of(self.posted.lock().values().flat_map(|it| &it.effects))
     }
 
-    /// The same for the response to a probe.
+    /// The failing services, for the response to a router's probe. Wakes the changes of faults that wait for that probe.
     pub(crate) fn failing_services_for_router(&self) -> FailingServices {
         self.probes.iter().for_each(|it| it.notify_waiters());
         self.failing_services()

@@ -150,7 +150,7 @@ impl Cluster {
     }
 
     /// The next step towards the [oldest rules that are served](RulesVersion::OLDEST_SERVED), if these are not in force.
-    /// It must not wait for all voters, since a dead one could never be removed.
+    /// This step must not wait for all voters, since no request to remove a dead voter is served before it.
     pub fn step_to_served_rules(&self) -> Option<RulesVersion> {
         let goal = RulesVersion::OLDEST_SERVED;
         (self.rules < goal).then(|| self.rules.step_towards(goal))

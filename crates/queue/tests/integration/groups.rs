@@ -20,7 +20,7 @@ pub(crate) struct Groups {
     pub(crate) log: Vec<Entry>,
 }
 
-/// What has happened to a group. Recorded logs have this encoding.
+/// The creation of a group, or a batch that it has applied. Recorded logs have this encoding.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Entry {
     Found(GroupId),

@@ -122,7 +122,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     }
 }
 
-/// Starts a node with the earlier release, which knows the rules in force, and so must serve again.
+/// Starts a node with the last release, which knows the rules in force, and so must serve again.
 async fn check_downgrade(cluster: &TestCluster, node: u64, args: &RollingArgs) {
     cluster.terminate(node).await;
     let restarted = cluster.run(

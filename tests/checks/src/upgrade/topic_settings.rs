@@ -22,7 +22,7 @@ pub struct TopicSettings {
 }
 
 impl TopicSettings {
-    /// Creates them with the earlier release.
+    /// Creates the topic and its queue with the last release.
     pub async fn store(cluster: &TestCluster) -> TopicSettings {
         let queue = Queue::create(&cluster.client(1), "filtered", &[]).await;
         let api = Api::of(cluster, 1);
