@@ -76,7 +76,7 @@ def test_no_call_fails_at_the_regional_address_and_no_message_is_lost(up, option
 def haproxy(up, tmp_path):
     """A cluster, and the address of Debian's HAProxy with the configuration of the manual."""
     cluster = up()
-    page = (ROOT / "docs/proxy.md").read_text()
+    page = (ROOT / "docs/regional.md").read_text()
     (configuration,) = re.findall(r"^```haproxy\n(.*?)^```$", page, re.DOTALL | re.MULTILINE)
     for node in cluster.nodes:
         address = node["endpoint"].removeprefix("http://")
