@@ -301,6 +301,12 @@ impl TestCluster {
         serde_json::from_value(stored["regional"].clone()).expect("an address")
     }
 
+    /// The process of the regional router.
+    pub fn router_pid(&self) -> u32 {
+        let text = std::fs::read_to_string(self.data().join("router.pid")).expect("a router");
+        text.trim().parse().expect("a process id")
+    }
+
     /// Runs a `zonemq` command on this cluster.
     pub fn zonemq(&self, arguments: &[&str]) -> Output {
         self.run(binary::path(), arguments)

@@ -28,6 +28,7 @@ mod servers;
 mod table;
 mod zonemq;
 
+use rabbitmq::Installation;
 use record::{Record, rows};
 use rounds::{Brokers, Scale};
 
@@ -70,6 +71,12 @@ struct Cli {
     /// waiting messages
     #[arg(long, conflicts_with_all = ["seconds", "in_flight", "receive", "rate", "batch", "queues"])]
     bad_day: bool,
+    /// Send to the leader of zonemq instead of its regional address
+    #[arg(long, conflicts_with = "bad_day")]
+    at_leader: bool,
+    /// An environment with `rabbitmq-server` of conda-forge [default: the RabbitMQ of Debian 13]
+    #[arg(long, value_name = "FOLDER")]
+    rabbitmq: Option<PathBuf>,
     /// A nats-server of version 2.10 or later [default: that of Debian 13]
     #[arg(long, value_name = "PROGRAM")]
     nats: Option<PathBuf>,
@@ -107,6 +114,7 @@ impl Cli {
             rate: self.rate,
             queues: self.queues,
             body_bytes: BODY_BYTES,
+            at_leader: self.at_leader,
             rabbitmq_connections: self.rabbitmq_connections,
             nats_connections: self.nats_connections,
         }
@@ -158,8 +166,18 @@ async fn measure(cli: &Cli) -> anyhow::Result<bool> {
         .nats
         .clone()
         .unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
-    let brokers =
-        Brokers::start(&scale, &tools, &nats, &cli.output.revision, folder.path()).await?;
+    let rabbitmq = match &cli.rabbitmq {
+        Some(prefix) => Installation::of_conda(&std::path::absolute(prefix)?),
+        None => Installation::of_debian(&tools)?,
+    };
+    let brokers = Brokers::start(
+        &scale,
+        &rabbitmq,
+        &nats,
+        &cli.output.revision,
+        folder.path(),
+    )
+    .await?;
     if cli.bad_day {
         let messages = if cli.quick { 10_000 } else { 1_000_000 };
         let days = brokers.bad_days(scale.rounds, messages).await?;

@@ -38,11 +38,11 @@ pub(crate) struct RabbitMq {
 impl RabbitMq {
     /// Starts it with all its files in a new folder.
     pub(crate) async fn start(
-        tools: &Path,
+        installation: &Installation,
         folder: &Path,
         connections: usize,
     ) -> anyhow::Result<RabbitMq> {
-        let erlang = Erlang::new(tools, folder)?;
+        let erlang = Erlang::new(installation, folder)?;
         let mut epmd = erlang.command("epmd");
         epmd.args(["-port", &erlang.epmd_port.to_string()]);
         epmd.args(["-address", "127.0.0.1"]);
@@ -274,7 +274,7 @@ struct Erlang {
 }
 
 impl Erlang {
-    fn new(tools: &Path, folder: &Path) -> anyhow::Result<Erlang> {
+    fn new(installation: &Installation, folder: &Path) -> anyhow::Result<Erlang> {
         let home = folder.join("home");
         fs::create_dir_all(&home)?;
         // Nodes authenticate each other with this cookie. Without it, each would create its own.
@@ -283,10 +283,10 @@ impl Erlang {
         fs::write(&file, cookie.trim())?;
         fs::set_permissions(&file, Permissions::from_mode(0o400))?;
         let own_path = std::env::var_os("PATH").unwrap_or_default();
-        let path = std::iter::once(tools.join("usr/lib/erlang/bin"))
-            .chain(std::env::split_paths(&own_path));
+        let path =
+            std::iter::once(installation.erlang.clone()).chain(std::env::split_paths(&own_path));
         Ok(Erlang {
-            scripts: the_one_in(&tools.join("usr/lib/rabbitmq/lib"))?.join("sbin"),
+            scripts: installation.rabbitmq.join("sbin"),
             path: std::env::join_paths(path)?,
             home,
             epmd_port: free_port()?,
@@ -318,17 +318,41 @@ impl Erlang {
     }
 }
 
-/// The version that the packages hold.
-pub(crate) fn version(tools: &Path) -> anyhow::Result<String> {
-    let folder = the_one_in(&tools.join("usr/lib/rabbitmq/lib"))?;
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    let version = name.rsplit('-').next().unwrap_or_default();
-    Ok(version.to_owned())
+/// The folder of RabbitMQ, and that of Erlang's programs.
+pub(crate) struct Installation {
+    rabbitmq: PathBuf,
+    erlang: PathBuf,
 }
 
-/// The folder has the version in its name.
-fn the_one_in(folder: &Path) -> anyhow::Result<PathBuf> {
-    let missing = || format!("nothing is in {}", folder.display());
-    let mut entries = fs::read_dir(folder).with_context(missing)?;
-    Ok(entries.next().with_context(missing)??.path())
+impl Installation {
+    /// Debian's packages, unpacked into this folder.
+    pub(crate) fn of_debian(tools: &Path) -> anyhow::Result<Installation> {
+        Ok(Installation {
+            rabbitmq: entry_of(&tools.join("usr/lib/rabbitmq/lib"), "rabbitmq")?,
+            erlang: tools.join("usr/lib/erlang/bin"),
+        })
+    }
+
+    /// An environment with the package `rabbitmq-server` of conda-forge.
+    pub(crate) fn of_conda(prefix: &Path) -> Installation {
+        Installation {
+            rabbitmq: prefix.join("lib/rabbitmq"),
+            erlang: prefix.join("lib/erlang/bin"),
+        }
+    }
+
+    /// The version, which is in the name of the core plugin.
+    pub(crate) fn version(&self) -> anyhow::Result<String> {
+        let plugin = entry_of(&self.rabbitmq.join("plugins"), "rabbit-")?;
+        let name = plugin.file_name().unwrap_or_default().to_string_lossy();
+        Ok(name.trim_start_matches("rabbit-").to_owned())
+    }
+}
+
+/// The entry of a folder whose name has this beginning.
+fn entry_of(folder: &Path, beginning: &str) -> anyhow::Result<PathBuf> {
+    let missing = || format!("{} has no {beginning}*", folder.display());
+    let mut entries = fs::read_dir(folder).with_context(missing)?.flatten();
+    let entry = entries.find(|it| it.file_name().to_string_lossy().starts_with(beginning));
+    Ok(entry.with_context(missing)?.path())
 }

@@ -129,6 +129,7 @@ pub(crate) mod tests {
             batch: 1,
             rate: None,
             body_bytes: 1024,
+            at_leader: false,
             rabbitmq_connections: 1,
             nats_connections: 1,
         };

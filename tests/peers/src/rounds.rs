@@ -11,7 +11,7 @@ use zonemq_checks::speed::rounds::print_progress;
 use crate::bad_day::{self, BadDay, Broker};
 use crate::load::{Load, Measured};
 use crate::nats::{self, Nats};
-use crate::rabbitmq::{self, RabbitMq};
+use crate::rabbitmq::{Installation, RabbitMq};
 use crate::servers;
 use crate::zonemq::Zonemq;
 
@@ -34,6 +34,8 @@ pub(crate) struct Scale {
     /// Messages per second, on a schedule. The time from send to receiver is compared then.
     pub(crate) rate: Option<u32>,
     pub(crate) body_bytes: usize,
+    /// Whether the clients of zonemq bypass the regional address.
+    pub(crate) at_leader: bool,
     /// Connections that the clients of RabbitMQ share. Each client has its own channel.
     pub(crate) rabbitmq_connections: usize,
     /// Connections that the clients of NATS share.
@@ -95,7 +97,7 @@ impl Brokers {
     /// Starts all of them, with their files in this folder.
     pub(crate) async fn start(
         scale: &Scale,
-        tools: &Path,
+        rabbitmq: &Installation,
         nats_program: &Path,
         revision: &str,
         folder: &Path,
@@ -105,19 +107,25 @@ impl Brokers {
             clusters: Vec::new(),
             body: vec![b'x'; scale.body_bytes],
         };
-        let zonemq = Zonemq::start(&folder.join("zonemq"));
+        let zonemq = Zonemq::start(&folder.join("zonemq"), scale.at_leader);
+        let address = if scale.at_leader {
+            "the leader"
+        } else {
+            "the regional address"
+        };
         brokers.add(
             Cluster::Zonemq(zonemq),
             format!("zonemq {revision}"),
             Durability::OnDisk,
-            "HTTP, one connection for each client".to_owned(),
+            format!("HTTP to {address}, one connection for each client"),
         );
 
         let connections = scale.rabbitmq_connections;
-        let rabbitmq = RabbitMq::start(tools, &folder.join("rabbitmq"), connections).await?;
+        let name = format!("RabbitMQ {}, quorum queue", rabbitmq.version()?);
+        let rabbitmq = RabbitMq::start(rabbitmq, &folder.join("rabbitmq"), connections).await?;
         brokers.add(
             Cluster::RabbitMq(Box::new(rabbitmq)),
-            format!("RabbitMQ {}, quorum queue", rabbitmq::version(tools)?),
+            name,
             Durability::OnDisk,
             format!("connections with a channel each, shared by all clients: {connections}"),
         );

@@ -1,5 +1,5 @@
-//! Three zonemq nodes from `zonemq up` under the load of `zonemq bench`, with one HTTP connection to the leader per
-//! client.
+//! Three zonemq nodes from `zonemq up` under the load of `zonemq bench`, with one HTTP connection per client, to
+//! the regional address or to the leader.
 
 use std::future::pending;
 use std::path::Path;
@@ -11,7 +11,7 @@ use aws_sdk_sqs::types::SendMessageBatchRequestEntry;
 use bytes::Bytes;
 use zonemq_bench::{Options, QueueKind, Results, Workload};
 use zonemq_checks::speed::cases::{Case, Subject};
-use zonemq_checks::speed::{at_the_leader, pids};
+use zonemq_checks::speed::{at_the_leader, options, pids};
 use zonemq_tests::cluster::{Status, TestCluster};
 use zonemq_tests::queue::Queue;
 
@@ -22,16 +22,21 @@ use crate::servers::signal;
 /// The cluster, which stops when this is dropped.
 pub(crate) struct Zonemq {
     cluster: TestCluster,
+    is_at_leader: bool,
     /// The clients of the nodes, for the bad day.
     clients: Vec<Client>,
 }
 
 impl Zonemq {
     /// Starts it with all its files in a new folder.
-    pub(crate) fn start(folder: &Path) -> Zonemq {
+    pub(crate) fn start(folder: &Path, is_at_leader: bool) -> Zonemq {
         let cluster = TestCluster::start_in(folder, &[]);
         let clients = cluster.clients_except(0);
-        Zonemq { cluster, clients }
+        Zonemq {
+            cluster,
+            is_at_leader,
+            clients,
+        }
     }
 
     /// Runs the load twice on new queues: as a warm-up, and measured.
@@ -51,9 +56,9 @@ impl Zonemq {
             kind: QueueKind::Standard,
             duration: load.warm_up,
         };
-        bench(load, at_the_leader(&before, &case, 0)?).await?;
+        bench(load, self.options(&before, &case, 0)?).await?;
         case.duration = load.duration;
-        let results = bench(load, at_the_leader(&before, &case, 1)?).await?;
+        let results = bench(load, self.options(&before, &case, 1)?).await?;
         let leader = |status: &Status| status.leader().map(|node| node.id);
         let after = self.cluster.caught_up().await;
         ensure!(
@@ -61,6 +66,17 @@ impl Zonemq {
             "another node leads than before"
         );
         results.try_into()
+    }
+
+    fn options(&self, status: &Status, case: &Case, runs_before: usize) -> anyhow::Result<Options> {
+        if self.is_at_leader {
+            return at_the_leader(status, case, runs_before);
+        }
+        let regional = format!("http://{}", self.cluster.regional()).parse()?;
+        // The router's time counts too.
+        let mut pids = pids(status);
+        pids.push(self.cluster.router_pid());
+        Ok(options(case, vec![regional], pids, runs_before))
     }
 }
 

@@ -107,7 +107,8 @@ impl Servers {
     }
 }
 
-fn options(
+/// The load of a case for these addresses, with queue names that no earlier run has used.
+pub fn options(
     case: &Case,
     endpoints: Vec<Endpoint>,
     server_pids: Vec<u32>,
