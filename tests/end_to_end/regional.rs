@@ -52,7 +52,8 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_lost_responses_a_send_gets_503_and_a_long_poll_gets_the_message_that_it_took() {
+async fn after_lost_responses_a_send_is_stored_once_and_a_long_poll_gets_the_message_that_it_took()
+{
     let cluster = TestCluster::start();
     let regional = cluster.regional();
     let orders = Queue::create(&connect(regional), "orders", &[]).await;
@@ -68,8 +69,7 @@ async fn after_lost_responses_a_send_gets_503_and_a_long_poll_gets_the_message_t
     until_orders_have(&cluster, "in_flight", 1).await;
     cluster.fault("kill", &format!("n{leader}"));
     let answer = sender.await.expect("no panic");
-    assert_eq!(answer.status, 503, "{answer:?}");
-    assert!(answer.body.contains("may still take effect"), "{answer:?}");
+    assert_eq!(answer.status, 200, "{answer:?}");
     let answer = receiver.await.expect("no panic");
     assert!(answer.body.contains("the only one"), "{answer:?}");
     until_orders_have(&cluster, "in_flight", 1).await;
@@ -90,6 +90,26 @@ async fn receiver_that_hangs_up_at_the_router_takes_no_message() {
     assert!(
         began.elapsed() < Duration::from_secs(19),
         "it has only timed out"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn response_of_megabytes_arrives_whole_through_the_router() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let orders = Queue::create(&connect(cluster.regional()), "orders", &[]).await;
+    let body = Vec::from_iter((100_000..250_000).map(|it| it.to_string())).concat();
+    for _ in 0..3 {
+        orders.send(&body).await;
+    }
+    let receive = orders.client.receive_message().queue_url(&orders.url);
+    let received = receive.max_number_of_messages(10).send().await;
+    let received = received.expect("received");
+    assert_eq!(received.messages().len(), 3);
+    assert!(
+        received
+            .messages()
+            .iter()
+            .all(|it| it.body() == Some(&body))
     );
 }
 

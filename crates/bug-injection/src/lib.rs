@@ -77,6 +77,12 @@ bugs! {
     ResumedUnderANewId = "resumed-under-a-new-id",
     /// A receive that the regional router has moved ends empty, while its first attempt is about to take messages.
     ResumedOvertakesAttempt = "resumed-overtakes-attempt",
+    /// A send that the regional router repeats at another node gets a new id there, and is stored twice.
+    RepeatedUnderANewId = "repeated-under-a-new-id",
+    /// A repeated send goes to the queue's home, although its first attempt may have gone to another partition.
+    RepeatSkipsTheHome = "repeat-skips-the-home",
+    /// The regional router passes on a status 4xx of a repeat, although the first attempt has stored the message.
+    RefusalOfRepeatPassedOn = "refusal-of-repeat-passed-on",
     /// The regional router uses any node that has the cluster key, even one of a restored copy.
     RouterMixesClusters = "router-mixes-clusters",
     /// Sends to a spread queue prefer the nearest partitions, however full their nodes are.

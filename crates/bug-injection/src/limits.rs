@@ -26,6 +26,8 @@ pub enum Limit {
     EntriesInAnAppend,
     /// Bytes of the committed entries that are read at once to be applied.
     BytesInAnApplyStep,
+    /// Bytes of a request or a body in one frame between the regional router and a node.
+    BytesInAFrame,
 }
 
 /// The number of rules that only the simulator's build knows.

@@ -13,12 +13,14 @@ use axum::http::{Method, Request, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::{get, post};
+use futures_util::future;
 use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
 use zonemq_raft::Lease;
+use zonemq_world::{Random, World};
 
 use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
@@ -30,9 +32,11 @@ use crate::contexts::Contexts;
 use crate::http::early_close::CloseGuard;
 use crate::http::plain_http::PLAIN_HTTP_PATHS;
 use crate::http::refusal::Refusal;
+use crate::http::request_body::RequestBody;
 use crate::metrics::endpoint;
-use crate::regional::caller::Routed;
+use crate::regional::caller::{Identity, Routed};
 use crate::regional::leases::RouterLeases;
+use crate::routing::repeatable::Repeatable;
 use crate::routing::resumable::Resumable;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
@@ -41,16 +45,40 @@ use crate::{backup, event_catalog, fault_injection, inspection, membership, regi
 
 /// All endpoints of the API port.
 pub(crate) struct Endpoints {
-    node: Arc<ApiContext>,
+    pub(crate) node: Arc<ApiContext>,
     own: TowerToHyperService<Router>,
-    router_keys: Vec<RouterKey>,
-    router_leases: Arc<RouterLeases>,
+    pub(crate) router_keys: Vec<RouterKey>,
+    pub(crate) router_leases: Arc<RouterLeases>,
+}
+
+/// Where a request comes from, and what a regional router has said about it.
+pub(crate) struct Origin {
+    caller: SocketAddr,
+    is_routed: bool,
+    lease: Option<Lease>,
+    identity: Option<Identity>,
+    guard: Option<CloseGuard>,
+}
+
+impl Origin {
+    pub(crate) fn routed(
+        caller: SocketAddr,
+        lease: Option<Lease>,
+        identity: Option<Identity>,
+    ) -> Origin {
+        Origin {
+            caller,
+            is_routed: true,
+            lease,
+            identity,
+            guard: None,
+        }
+    }
 }
 
 impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
-        let session = node.api.router.groups.of_cluster().session.id();
-        let router_leases = Arc::new(RouterLeases::new(session.0));
+        let router_leases = Arc::new(RouterLeases::new(node.api.world.random().next_u64()));
         let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {
@@ -61,7 +89,7 @@ impl Endpoints {
         }
     }
 
-    /// Responds to any request on the API port. `peer` is the other end of the connection, which may be a regional router.
+    /// Responds to a request on an HTTP connection. `peer` is its other end, which may be a regional router.
     pub(crate) fn answer(
         self: Arc<Self>,
         peer: SocketAddr,
@@ -75,25 +103,49 @@ impl Endpoints {
         } else {
             &self.router_keys
         };
-        let restored = regional::caller::restore(&mut request, peer, keys);
-        // An `async` block, because the future of an `async fn` would hold the request twice.
+        let caller = match regional::caller::restore(&mut request, peer, keys) {
+            Ok(caller) => caller,
+            Err(error) => return future::Either::Left(future::ready(forbidden(&error))),
+        };
+        let routed = request.extensions().get::<Routed>();
+        let grant = routed.and_then(|it| it.grant);
+        let origin = Origin {
+            caller,
+            is_routed: routed.is_some(),
+            lease: grant.map(|it| self.router_leases.renew(it)),
+            identity: routed.and_then(|it| it.identity),
+            guard: Some(guard),
+        };
+        future::Either::Right(self.answer_from(origin, request.map(RequestBody::Arriving)))
+    }
+
+    /// Responds to any request on the API port.
+    #[expect(
+        clippy::manual_async_fn,
+        reason = "the future of an `async fn` would hold the request twice"
+    )]
+    pub(crate) fn answer_from(
+        self: Arc<Self>,
+        mut origin: Origin,
+        mut request: Request<RequestBody>,
+    ) -> impl Future<Output = ApiResponse> {
         async move {
-            let caller = match restored {
-                Ok(caller) => caller,
-                Err(error) => return forbidden(&error),
-            };
-            let routed = request.extensions().get::<Routed>().copied();
             // Only a direct client's send may outlast its connection. A router closes one only if it has given up the
             // request.
-            let may_be_send = routed.is_none() && !is_own_path(request.uri().path());
-            let mut guard = Some(guard);
-            CloseGuard::keep_if(&mut guard, may_be_send).await;
-            let lease = routed
-                .and_then(|it| it.grant)
-                .map(|it| self.router_leases.renew(it));
+            let may_be_send = !origin.is_routed && !is_own_path(request.uri().path());
+            CloseGuard::keep_if(&mut origin.guard, may_be_send).await;
+            let (receive, repeatable) = match &origin.identity {
+                Some(Identity::Receive(it)) => (Some(*it), None),
+                Some(Identity::Other(it)) => (None, Some(it)),
+                None => (None, None),
+            };
+            let (caller, lease) = (origin.caller, origin.lease);
             let ip = caller.ip().to_canonical();
             if let Some(emulator) = self.reroute_for_tests(&mut request) {
-                return Box::pin(emulator.forward(ip, request.map(Body::new)))
+                if repeatable.is_some_and(Repeatable::is_repeat) {
+                    return handler::refuse_repeat();
+                }
+                return Box::pin(emulator.forward(ip, request.map(Body::from)))
                     .await
                     .map(Either::Right);
             }
@@ -107,10 +159,17 @@ impl Endpoints {
             }
             if !is_own_path(request.uri().path()) {
                 // Nearly all requests take this branch, so it bypasses axum's router.
-                let handling = pin!(handler::handle(&self.node, ip, request, guard));
-                return match routed {
-                    Some(it) => Lease::scope(lease, Resumable::scope(it.receive, handling)).await,
-                    None => handling.await,
+                let handling = pin!(handler::handle(
+                    &self.node,
+                    ip,
+                    request,
+                    origin.guard,
+                    repeatable
+                ));
+                return if origin.is_routed {
+                    Lease::scope(lease, Resumable::scope(receive, handling)).await
+                } else {
+                    handling.await
                 };
             }
             let node = &self.node;
@@ -127,7 +186,7 @@ impl Endpoints {
                 return forbidden(&error);
             }
             request.extensions_mut().insert(ConnectInfo(caller));
-            let Ok(answer) = Lease::scope(lease, self.own.call(request)).await;
+            let Ok(answer) = Lease::scope(lease, self.own.call(request.map(Body::from))).await;
             answer.map(Either::Right)
         }
     }

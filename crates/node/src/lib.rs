@@ -13,6 +13,7 @@ extern crate self as zonemq_node;
 // Assembly of a node, and its entry points.
 mod node;
 
+mod router_links;
 mod startup;
 
 mod endpoints;

@@ -34,8 +34,9 @@ use crate::full_nodes::coordination::exchange_reports;
 use crate::full_nodes::memory_check;
 use crate::http::connection_limit::ConnectionLimit;
 use crate::http::listener::listen_as_node;
+use crate::http::protocols::{Accepted, Protocols};
 use crate::http::server;
-use crate::http::tls_acceptor::TlsDetector;
+use crate::http::tls_acceptor::TlsServer;
 use crate::inspector::Inspector;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
@@ -55,6 +56,7 @@ use crate::placement::group_tasks::WAITING_EVENTS;
 use crate::placement::replicas::Replicas;
 use crate::placement::{group_tasks, planner};
 use crate::policies::authorizer::Authorizer;
+use crate::router_links;
 use crate::routing::forwarding;
 use crate::routing::groups::Groups;
 use crate::routing::reports::Reports;
@@ -82,6 +84,7 @@ const _: () = {
 };
 
 const WAITING_FORWARDED: usize = 1024;
+const WAITING_LINKS: usize = 8;
 /// The capacity of the queue for queries from peers. When it is full, further queries wait in tasks of their own.
 const WAITING_INSPECTIONS: usize = 8;
 
@@ -99,7 +102,7 @@ pub struct Node {
     /// Tells the other nodes not to hand leadership to this one.
     leave: watch::Sender<bool>,
     stop: watch::Sender<bool>,
-    /// The task that serves clients. It ends after `stop` is set.
+    /// The tasks that serve clients and routers. They end after `stop` is set.
     serving: JoinSet<()>,
     /// The background tasks, including those that serve peers. They are aborted when this is dropped.
     background: JoinSet<()>,
@@ -111,6 +114,7 @@ pub struct StartingNode {
     node: Node,
     contexts: Arc<Contexts>,
     startup: Startup,
+    links: mpsc::Receiver<Accepted>,
 }
 
 impl StartingNode {
@@ -121,8 +125,11 @@ impl StartingNode {
 
     /// Starts serving clients, with the additional routes of `console`. A route that the table in
     /// `access/path_permissions.rs` does not list is closed.
-    pub fn serve(self, console: axum::Router) -> Node {
-        self.startup.finish(Endpoints::new(&self.contexts, console));
+    pub fn serve(mut self, console: axum::Router) -> Node {
+        let endpoints = Arc::new(Endpoints::new(&self.contexts, console));
+        let links = router_links::serve(endpoints.clone(), self.links, self.node.stop.subscribe());
+        self.node.serving.spawn(links);
+        self.startup.finish(endpoints);
         self.node
     }
 }
@@ -157,16 +164,21 @@ impl Node {
         let file_descriptors = FileDescriptors::of(config.open_files);
         let limit = ConnectionLimit::new(file_descriptors.clients);
         let connections = limit.usage();
-        let tls = shown.clone().map(TlsDetector::new).transpose();
+        let tls = shown.clone().map(TlsServer::new).transpose();
         let tls = tls.map_err(StartError::Tls)?;
         let (stop, stopping) = watch::channel(false);
         let (startup, gate) = Startup::begin();
         let answer = move |caller, request, guard| gate.answer(caller, request, guard);
+        let (to_links, links) = mpsc::channel(WAITING_LINKS);
+        let to_links = (!config.cluster_keys.is_empty()).then_some(to_links);
         let mut serving = JoinSet::new();
         let responses = BodyMemory::new(config.memory_budget.bodies_bytes());
         serving.spawn(server::serve(
             api,
-            tls,
+            Protocols {
+                tls,
+                links: to_links,
+            },
             answer,
             limit,
             responses.clone(),
@@ -331,6 +343,7 @@ impl Node {
             node: running,
             contexts: node,
             startup,
+            links,
         })
     }
 

@@ -43,8 +43,8 @@ impl Startup {
     }
 
     /// Passes the waiting requests and all later ones to these endpoints.
-    pub(crate) fn finish(self, endpoints: Endpoints) {
-        self.gate.endpoints.get_or_init(|| Arc::new(endpoints));
+    pub(crate) fn finish(self, endpoints: Arc<Endpoints>) {
+        self.gate.endpoints.get_or_init(|| endpoints);
     }
 }
 

@@ -37,6 +37,7 @@ impl Cluster {
                 host_names: Vec::new(),
                 tls: false,
                 open_files: 1 << 16,
+                repeats: true,
                 traffic: None,
                 other_services: None,
             };

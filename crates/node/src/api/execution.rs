@@ -19,6 +19,7 @@ use super::template_queues::create_with_dead_letter_queue;
 use crate::body_memory::large_size;
 use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
+use crate::routing::repeatable::Repeatable;
 
 /// A call that failed without effect, possibly because its queue does not exist. The call is kept, so that the handler can
 /// look for the queue elsewhere, or explain the error.
@@ -43,6 +44,33 @@ impl Missed {
     }
 }
 
+/// What disturbs or identifies the execution of a call.
+#[derive(Clone, Copy)]
+pub(super) enum Mode<'a> {
+    Plain,
+    Chaos(&'a Chaos),
+    /// The first command of a request that a regional router may repeat, or is repeating.
+    Repeatable(&'a Repeatable),
+}
+
+impl<'a> Mode<'a> {
+    /// The mode of a client's call. Chaos makes several commands of one request, so it ignores the router's id. `None` for
+    /// a repeat that must therefore not be executed.
+    pub(super) fn of(node: &'a ApiContext, repeatable: Option<&'a Repeatable>) -> Option<Mode<'a>> {
+        match repeatable {
+            Some(it) if !node.config.chaos().is_some_and(Chaos::has_been_on) => {
+                Some(Mode::Repeatable(it))
+            }
+            Some(it) if it.is_repeat() => None,
+            _ => Some(Mode::usual(node)),
+        }
+    }
+
+    fn usual(node: &'a ApiContext) -> Mode<'a> {
+        node.config.chaos().map_or(Mode::Plain, Mode::Chaos)
+    }
+}
+
 /// Executes a call, and encodes its reply. Returns [`Missed`] instead if the call's queue may not exist.
 pub(crate) fn answer(
     node: &ApiContext,
@@ -51,12 +79,12 @@ pub(crate) fn answer(
     by: Option<Box<Requester>>,
     request_id: &str,
 ) -> impl Future<Output = Result<Response<Bytes>, Box<Missed>>> {
-    answer_under(node.config.chaos(), node, caller, call, by, request_id)
+    answer_in(Mode::usual(node), node, caller, call, by, request_id)
 }
 
-/// Executes a call as [`answer`] does, but with the given chaos instead of the node's. `None` bypasses chaos.
-pub(super) async fn answer_under(
-    chaos: Option<&Chaos>,
+/// Executes a call as [`answer`] does, in the given mode.
+pub(super) async fn answer_in(
+    mode: Mode<'_>,
     node: &ApiContext,
     caller: IpAddr,
     mut call: Call,
@@ -88,13 +116,22 @@ pub(super) async fn answer_under(
         by.address = Some(caller);
     }
     let by = requester.as_deref();
-    let mut reply = match chaos {
-        None if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
+    let mut reply = match mode {
+        Mode::Plain | Mode::Repeatable(_) if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
             Box::pin(router.describe_settings(&command, by)).await
         }
-        None => router.execute_borrowed(&command, by).await,
-        // Boxed, so that the future of a send stays small.
-        Some(chaos) => {
+        // The rare paths are boxed, so that the future of a send stays small.
+        Mode::Repeatable(it) if it.is_repeat() => {
+            Box::pin(router.execute_repeat(&command, by, it)).await
+        }
+        Mode::Plain | Mode::Repeatable(_) => {
+            let id = match mode {
+                Mode::Repeatable(it) => it.id_for(&command),
+                _ => None,
+            };
+            router.execute_first(&command, by, id).await
+        }
+        Mode::Chaos(chaos) => {
             match Box::pin(chaos.execute(router, call.operation(), &mut command, by)).await {
                 Some(reply) => reply,
                 None => {

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use axum::body::Body;
 use axum::http::header::{HeaderValue, ORIGIN, USER_AGENT};
 use axum::http::{Method, Request, Response, StatusCode};
+use axum::response::IntoResponse;
 use bytes::Bytes;
 use http_body_util::{Either, Full};
-use hyper::body::Incoming;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::MessageId;
@@ -16,7 +16,7 @@ use zonemq_sqs::{Denial, Identity, OtherService, OutcomeCode, transport};
 use zonemq_world::{Clock, Random, World};
 
 use super::context::ApiContext;
-use super::execution;
+use super::execution::{self, Mode};
 use super::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
@@ -28,9 +28,11 @@ use crate::fault_injection::client_requests::{apply_request_faults, apply_respon
 use crate::http::cors::{allow_origin, preflight};
 use crate::http::early_close::CloseGuard;
 use crate::http::origin_check::check_page_is_named;
-use crate::http::request_body::discard;
+use crate::http::refusal::Refusal;
+use crate::http::request_body::{RequestBody, discard};
 use crate::mistakes::Mistake;
 use crate::policies::condition_keys::with_headers;
+use crate::routing::repeatable::Repeatable;
 
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
@@ -93,16 +95,18 @@ enum Rejection<'a> {
 pub(crate) async fn handle(
     node: &ApiContext,
     caller: IpAddr,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     guard: Option<CloseGuard>,
+    repeatable: Option<&Repeatable>,
 ) -> ApiResponse {
     apply_request_faults(node.config.faults.as_ref()).await;
-    let served = serve(node, caller, request, guard).await;
+    let served = serve(node, caller, request, guard, repeatable).await;
     match served {
         Ok(response) => {
             apply_response_faults(node.config.faults.as_ref()).await;
             response.map(|body| Either::Left(Full::new(body)))
         }
+        Err(_) if repeatable.is_some_and(Repeatable::is_repeat) => refuse_repeat(),
         Err(unserved) => {
             let Unserved { emulator, request } = *unserved;
             let forwarded = emulator.forward(caller, request.map(Body::from));
@@ -111,14 +115,21 @@ pub(crate) async fn handle(
     }
 }
 
+/// The response to a repeat of a request for another emulator, which would execute it twice.
+pub(crate) fn refuse_repeat() -> ApiResponse {
+    let refusal = Refusal::unavailable(Repeatable::REFUSAL);
+    refusal.into_response().map(Either::Right)
+}
+
 /// Responds to a request, and records it in the metrics. Returns `Err` if the request must be forwarded to the other
 /// emulator.
-async fn serve(
-    node: &ApiContext,
+async fn serve<'a>(
+    node: &'a ApiContext,
     caller: IpAddr,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     mut guard: Option<CloseGuard>,
-) -> Result<Response<Bytes>, Box<Unserved<'_>>> {
+    repeatable: Option<&Repeatable>,
+) -> Result<Response<Bytes>, Box<Unserved<'a>>> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
     // CORS headers are sent only to allowed origins, so that other pages cannot read the response.
@@ -148,7 +159,8 @@ async fn serve(
                 .map(|it| Box::from(&*it.name));
             let operation = call.operation();
             CloseGuard::keep_if(&mut guard, SENDS.contains(&operation)).await;
-            (operation, answer(node, caller, decoded, &request_id).await)
+            let answering = answer(node, caller, decoded, repeatable, &request_id);
+            (operation, answering.await)
         }
         Err(Rejection::Failed(failure)) => (
             failure.operation().unwrap_or(UNKNOWN),
@@ -182,7 +194,7 @@ async fn serve(
 async fn read<'a>(
     node: &'a ApiContext,
     caller: IpAddr,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     reserved: &mut Option<Reservation>,
 ) -> Result<Decoded, Rejection<'a>> {
     let (head, body) = request.into_parts();
@@ -246,7 +258,7 @@ async fn identify(
     node: &ApiContext,
     caller: IpAddr,
     request: &mut Request<Bytes>,
-    body: Incoming,
+    body: RequestBody,
     reserved: &mut Option<Reservation>,
 ) -> Result<Identity, Failure> {
     let caller_claim = match rejection(node, caller, request) {
@@ -262,15 +274,23 @@ async fn identify(
     let caller_claim = match caller_claim {
         Ok(caller_claim) => caller_claim,
         Err(denied) => {
-            discard(request, body).await;
+            if let RequestBody::Arriving(body) = body {
+                discard(request, body).await;
+            }
             return Err(Failure::denied(request, denied));
         }
     };
-    let read = node.request_bodies.read(body).await;
-    (*request.body_mut(), *reserved) = read.map_err(|why| Failure::not_read(request, why))?;
-    // hyper wakes this task once more for each body. Yielding here uses up that wake-up, which would otherwise poll all the
-    // nested futures of the execution for nothing.
-    execution::after_ready_tasks().await;
+    match body {
+        RequestBody::Whole(body) => *request.body_mut() = body,
+        RequestBody::Arriving(body) => {
+            let read = node.request_bodies.read(body).await;
+            (*request.body_mut(), *reserved) =
+                read.map_err(|why| Failure::not_read(request, why))?;
+            // hyper wakes this task once more for each body. Yielding here uses up that wake-up, which would otherwise
+            // poll all the nested futures of the execution for nothing.
+            execution::after_ready_tasks().await;
+        }
+    }
     let identity = node.authenticator.verify(caller_claim, request);
     identity.map_err(|denied| Failure::denied(request, denied))
 }
@@ -312,6 +332,7 @@ async fn answer(
         kept,
         sender,
     }: Decoded,
+    repeatable: Option<&Repeatable>,
     request_id: &str,
 ) -> Response<Bytes> {
     // The rare paths are boxed, so that the future of a send stays small.
@@ -323,19 +344,24 @@ async fn answer(
     if let Call::Metrics(call) = call {
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
+    let Some(mode) = Mode::of(node, repeatable) else {
+        return call.unavailable(Repeatable::REFUSAL, request_id);
+    };
     if sender == Sender::Bridge {
-        let answered = Box::pin(execution::answer_under(
-            None, node, caller, call, by, request_id,
+        let mode = repeatable.map_or(Mode::Plain, Mode::Repeatable);
+        let answered = Box::pin(execution::answer_in(
+            mode, node, caller, call, by, request_id,
         ));
         return answered
             .await
             .unwrap_or_else(|missed| missed.into_response(request_id));
     }
-    if let Some(kept) = kept {
-        let answering = queue_lookup::answer(node, caller, call, by, &kept, request_id);
+    // The first attempt may have executed a second command for the queue that it has found, without the router's id.
+    if let Some(kept) = kept.filter(|_| !repeatable.is_some_and(Repeatable::is_repeat)) {
+        let answering = queue_lookup::answer(mode, node, caller, call, by, &kept, request_id);
         return Box::pin(answering).await;
     }
-    match execution::answer(node, caller, call, by, request_id).await {
+    match execution::answer_in(mode, node, caller, call, by, request_id).await {
         Ok(response) => response,
         Err(missed) if sender == Sender::Trigger => missed.into_response(request_id),
         Err(missed) => Box::pin(queue_lookup::explain(node, *missed, request_id)).await,

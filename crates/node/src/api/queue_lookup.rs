@@ -21,7 +21,7 @@ use zonemq_queue::state::State;
 use zonemq_sqs::Identity;
 
 use super::context::ApiContext;
-use super::execution::{self, Missed};
+use super::execution::{self, Missed, Mode};
 use super::service_call::Call;
 use super::{arn_lookup, queue_file};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
@@ -64,8 +64,10 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
                 .is_some_and(is_unknown))
 }
 
-/// Executes a call, and repeats it for the queue that it means if the named queue does not exist.
+/// Executes a call, and repeats it for the queue that it means if the named queue does not exist. `mode` applies to
+/// the first execution.
 pub(super) async fn answer(
+    mode: Mode<'_>,
     node: &ApiContext,
     caller: IpAddr,
     mut call: Call,
@@ -99,7 +101,8 @@ pub(super) async fn answer(
         }
         _ => {}
     }
-    let missed = match execution::answer(node, caller, call, by.clone(), request_id).await {
+    let missed = match execution::answer_in(mode, node, caller, call, by.clone(), request_id).await
+    {
         Ok(response) => return response,
         Err(missed) => *missed,
     };

@@ -12,6 +12,8 @@ use hyper::header::HeaderName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
+/// The slots that a regional router leaves to operators.
+pub(crate) const SPARE_CONNECTIONS: usize = 8;
 /// Minimum time between two log messages about the limit.
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
@@ -23,7 +25,7 @@ pub(crate) struct ConnectionLimit {
     logged_at: Option<Instant>,
 }
 
-/// A read-only view of the number of open connections and their limit.
+/// A view of the number of open connections and their limit.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionUsage {
     limit: usize,
@@ -38,6 +40,12 @@ impl ConnectionUsage {
 
     pub(crate) fn limit(&self) -> usize {
         self.limit
+    }
+
+    /// Takes a slot for a request that needs no connection of its own, unless only [`SPARE_CONNECTIONS`] are left.
+    pub(crate) fn spare_slot(&self) -> Option<ConnectionPermit> {
+        let has_room = self.free.available_permits() > SPARE_CONNECTIONS;
+        has_room.then(|| self.free.clone().try_acquire_owned().ok())?
     }
 }
 

@@ -11,6 +11,7 @@ mod empty_continue;
 pub(crate) mod listener;
 pub(crate) mod origin_check;
 pub(crate) mod plain_http;
+pub(crate) mod protocols;
 pub(crate) mod refusal;
 pub(crate) mod request_body;
 pub(crate) mod server;

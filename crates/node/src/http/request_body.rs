@@ -34,6 +34,23 @@ const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often a waiting request checks whether the memory is held by uploads or by requests in execution.
 const MEMORY_CHECK: Duration = Duration::from_millis(250);
 
+/// The body of a request to a node.
+pub(crate) enum RequestBody {
+    /// It is read from an HTTP connection.
+    Arriving(Incoming),
+    /// It has arrived in a frame of a regional router, and is small.
+    Whole(Bytes),
+}
+
+impl From<RequestBody> for axum::body::Body {
+    fn from(body: RequestBody) -> axum::body::Body {
+        match body {
+            RequestBody::Arriving(body) => axum::body::Body::new(body),
+            RequestBody::Whole(body) => body.into(),
+        }
+    }
+}
+
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotRead {

@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -22,10 +21,10 @@ use zonemq_world::Listener;
 
 use super::connection_limit::{ConnectionLimit, FREE_CONNECTIONS};
 use super::connection_memory::LimitedStream;
-use super::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
+use super::connection_timeouts::{HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
 use super::early_close::{CloseGuard, CloseGuards, GuardedReader, StallDetector};
 use super::empty_continue::{ContinuingStream, Expectation};
-use super::tls_acceptor::{ClientStream, TlsDetector};
+use super::protocols::{Accepted, Opened, Protocols};
 use crate::admission::Admission;
 use crate::body_memory::BodyMemory;
 
@@ -35,14 +34,13 @@ const MAX_HEAD_BYTES: usize = 128 << 10;
 /// The pause after a failure to accept a connection.
 const ACCEPT_ERROR_PAUSE: Duration = Duration::from_millis(50);
 /// How long running requests may take to finish when the node stops.
-const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Serves connections up to the limit until `stopping` turns true, then gives running requests [`FINISH_TIMEOUT`] to
-/// finish. `answer` gets the address of the caller. Without `tls`, only plain HTTP is served. `responses` counts the bodies
-/// that `answer` returns.
+/// finish. `answer` gets the address of the caller. `responses` counts the bodies that `answer` returns.
 pub(crate) async fn serve<L, A, F, B>(
     listener: L,
-    tls: Option<TlsDetector>,
+    protocols: Protocols,
     answer: A,
     mut connection_limit: ConnectionLimit,
     responses: BodyMemory,
@@ -84,14 +82,19 @@ pub(crate) async fn serve<L, A, F, B>(
                 let stream = LimitedStream::new(stream, usage.open(), responses.clone());
                 let stream = TimeoutStream::new(stream, connection_limit.clients_waiting());
                 let requests = stream.requests();
-                let stream: Box<dyn ClientStream> = Box::new(stream);
-                let opening = open(tls.clone(), stream, requests.clone(), stopping.clone());
+                let accepted = Accepted {
+                    stream: Box::new(stream),
+                    requests: requests.clone(),
+                    usage: usage.clone(),
+                    permit,
+                };
+                // Boxed, so that the task stays small afterwards.
+                let opening = Box::pin(open(protocols.clone(), accepted, stopping.clone()));
                 let (answer, server) = (answer.clone(), server.clone());
                 let (watcher, admission) = (graceful.watcher(), admission.clone());
                 let stalls = stalls.clone();
                 tokio::spawn(async move {
-                    let _permit = permit;
-                    let Some((stream, transport)) = opening.await else {
+                    let Some((stream, transport, _permit)) = opening.await else {
                         return;
                     };
                     let expectation = Expectation::default();
@@ -139,27 +142,18 @@ pub(crate) async fn serve<L, A, F, B>(
     }
 }
 
-/// Detects whether the client uses TLS, and performs the handshake if so. Returns `None` if that fails, or if the node
-/// stops first.
+/// Opens a connection for HTTP. Returns `None` if that fails, if the node stops first, or if the connection is a link.
 async fn open(
-    tls: Option<TlsDetector>,
-    stream: Box<dyn ClientStream>,
-    requests: Arc<ConnectionRequests>,
+    protocols: Protocols,
+    accepted: Accepted,
     mut stopping: watch::Receiver<bool>,
-) -> Option<(Box<dyn ClientStream>, Transport)> {
-    let Some(tls) = tls else {
-        return Some((stream, Transport::Plain));
-    };
-    let accepted = tokio::select! {
-        // Boxed, so that the task stays small after the handshake.
-        accepted = Box::pin(tls.accept(stream, &requests)) => accepted,
+) -> Option<Opened> {
+    let opened = tokio::select! {
+        opened = protocols.open(accepted) => opened,
         _ = stopping.wait_for(|stopping| *stopping) => return None,
     };
-    accepted
-        .inspect_err(
-            |error| tracing::debug!(%error, "a client's connection could not be established"),
-        )
-        .ok()
+    let log = |error: &_| tracing::debug!(%error, "a client's connection could not be established");
+    opened.inspect_err(log).ok()?
 }
 
 #[cfg(test)]
@@ -237,7 +231,7 @@ mod tests {
         let listener = InMemory(Mutex::new(connections));
         tokio::spawn(serve(
             listener,
-            None,
+            Protocols::default(),
             answer,
             ConnectionLimit::new(1),
             BodyMemory::new(0),
@@ -358,7 +352,7 @@ mod tests {
         let (listener, limit) = (InMemory(Mutex::new(connections)), ConnectionLimit::new(1));
         tokio::spawn(serve(
             listener,
-            None,
+            Protocols::default(),
             answer,
             limit,
             memory.clone(),

@@ -86,6 +86,7 @@ impl Session {
         Ticket {
             session: self.clone(),
             sequence,
+            foreign_id: None,
             attempts: AtomicU32::new(0),
         }
     }
@@ -105,14 +106,7 @@ impl LoneTicket {
 
     /// The request to propose. Retries have the same id.
     pub(crate) fn request(&self, command: Command) -> Box<Request> {
-        Box::new(Request {
-            id: self.id,
-            finished_below: self.id.sequence,
-            requester: None,
-            max_bytes: None,
-            decisions: None,
-            command,
-        })
+        request(self.id, self.id.sequence, command)
     }
 }
 
@@ -127,10 +121,17 @@ impl Drop for LoneTicket {
 pub(crate) struct Ticket {
     session: Arc<Session>,
     sequence: u64,
+    foreign_id: Option<RequestId>,
     attempts: AtomicU32,
 }
 
 impl Ticket {
+    /// Replaces the id by that of a [`LoneTicket`] in another process. The request still counts as open here.
+    pub(crate) fn with_id(mut self, id: Option<RequestId>) -> Ticket {
+        self.foreign_id = id;
+        self
+    }
+
     /// Whether there was an attempt before the latest one, which may take effect whatever the latest reply is.
     pub(crate) fn was_repeated(&self) -> bool {
         self.attempts.load(Relaxed) > 1
@@ -139,19 +140,16 @@ impl Ticket {
     /// The request to propose. Retries have the same id.
     pub(crate) fn request(&self, command: Command) -> Box<Request> {
         self.attempts.fetch_add(1, Relaxed);
-        let numbers = self.session.numbers.lock();
-        Box::new(Request {
-            id: RequestId {
-                session: self.session.id,
-                sequence: self.sequence,
-            },
-            // The lowest open number. This ticket is open, so the list is not empty.
-            finished_below: numbers.open.front().copied().unwrap_or(self.sequence),
-            requester: None,
-            max_bytes: None,
-            decisions: None,
-            command,
-        })
+        if let Some(id) = self.foreign_id {
+            return request(id, id.sequence, command);
+        }
+        let id = RequestId {
+            session: self.session.id,
+            sequence: self.sequence,
+        };
+        // This ticket is open, so there is a lowest open number.
+        let lowest = self.session.numbers.lock().open.front().copied();
+        request(id, lowest.unwrap_or(self.sequence), command)
     }
 }
 
@@ -164,6 +162,17 @@ impl Drop for Ticket {
             open.remove(at);
         }
     }
+}
+
+fn request(id: RequestId, finished_below: u64, command: Command) -> Box<Request> {
+    Box::new(Request {
+        id,
+        finished_below,
+        requester: None,
+        max_bytes: None,
+        decisions: None,
+        command,
+    })
 }
 
 #[cfg(test)]

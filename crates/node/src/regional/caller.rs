@@ -1,15 +1,14 @@
 //! The header in which a router tells a node who has called it.
 //!
 //! ```text
-//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [MOVES WAITED]]] HMAC
+//! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [ATTEMPTS TIME]]] HMAC
 //! ```
 //!
 //! Times are in milliseconds. The words in brackets are optional.
 //!
 //! The first three words are the client's address, its transport, and the router's port that it has called. The next three
-//! are a grant that renews the router's lease (see `leases.rs`). `SESSION SEQUENCE` is the request id of a receive that can
-//! be resumed at another node. `MOVES WAITED` says how many times that receive has been resumed, and how long it has
-//! waited. The HMAC covers all other words.
+//! are a grant that renews the router's lease (see `leases.rs`). The last four are the [`Identity`] of a request that may
+//! reach another node too. The HMAC covers all other words.
 //!
 //! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
 //! verify the header still never takes the router for a caller on its own machine.
@@ -22,36 +21,74 @@ use axum::http::{HeaderName, HeaderValue, Request};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_raft::Lease;
 use zonemq_raft::timing::millis;
 use zonemq_sqs::RouterPort;
 
 use super::leases::RouterGrant;
 use crate::access::local_request::{RoutedFromNetwork, is_this_machine};
+use crate::routing::repeatable::Repeatable;
 use crate::routing::resumable::Resumable;
 
-const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
+pub(super) const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
 /// The last word of the header, in place of the HMAC, if the router has no key.
 const UNSIGNED: &str = "unsigned";
 
 /// What a node would see of a caller if there were no router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Caller {
-    pub(super) address: SocketAddr,
+pub(crate) struct Caller {
+    pub(crate) address: SocketAddr,
     pub(super) transport: Transport,
     /// The router's port that the client has called.
     pub(super) port: u16,
-    pub(super) grant: Option<RouterGrant>,
-    /// The identity of a receive that can be resumed at another node. It is sent only together with a grant.
-    pub(super) receive: Option<Resumable>,
+    pub(crate) grant: Option<RouterGrant>,
+    /// Sent only together with a grant.
+    pub(crate) identity: Option<Identity>,
 }
 
-/// An HTTP extension that marks a request which has come through a router.
+/// What the attempts of one request at several nodes have in common, so that the request takes effect once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Identity {
+    Receive(Resumable),
+    Other(Repeatable),
+}
+
+impl Identity {
+    /// The session and the sequence number of the request id, the number of earlier attempts, and a time in milliseconds.
+    pub(super) fn to_numbers(self) -> [u64; 4] {
+        let (id, earlier, time) = match self {
+            Identity::Receive(it) => (it.id, it.moves, it.waited),
+            Identity::Other(it) => (it.id, it.earlier_attempts, it.first_lease),
+        };
+        [id.session.0, id.sequence, earlier, millis(time)]
+    }
+
+    /// The inverse of [`to_numbers`](Self::to_numbers). No request has the sequence number 0.
+    pub(super) fn from_numbers([session, sequence, earlier, time]: [u64; 4]) -> Option<Identity> {
+        let (session, time) = (SessionId(session), Duration::from_millis(time));
+        let id = RequestId { session, sequence };
+        if id.is_resumable() {
+            return (earlier <= Resumable::MAX_MOVES).then_some(Identity::Receive(Resumable {
+                id,
+                moves: earlier,
+                waited: time,
+            }));
+        }
+        (sequence > 0).then_some(Identity::Other(Repeatable {
+            id,
+            earlier_attempts: earlier,
+            first_lease: time.min(Lease::LIMIT),
+        }))
+    }
+}
+
+/// An HTTP extension of a request that has a readable header.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Routed {
     /// The address of the router.
     pub(super) peer: SocketAddr,
     pub(crate) grant: Option<RouterGrant>,
-    pub(crate) receive: Option<Resumable>,
+    pub(crate) identity: Option<Identity>,
 }
 
 /// A request names a caller, but not with the signature of a router.
@@ -70,22 +107,9 @@ impl Caller {
             Transport::Plain => "plain",
         };
         let mut claim = format!("{} {transport} {}", self.address, self.port);
-        let receive = self.grant.and(self.receive);
-        let moved = receive.filter(|it| it.moves > 0);
-        let numbers = (self
-            .grant
-            .into_iter()
-            .flat_map(|it| [it.lease, it.at_millis, it.valid_millis]))
-        .chain(
-            receive
-                .into_iter()
-                .flat_map(|it| [it.id.session.0, it.id.sequence]),
-        )
-        .chain(
-            moved
-                .into_iter()
-                .flat_map(|it| [it.moves, millis(it.waited)]),
-        );
+        let grant = (self.grant).map(|it| [it.lease, it.at_millis, it.valid_millis]);
+        let identity = self.grant.and(self.identity).map(Identity::to_numbers);
+        let numbers = (grant.into_iter().flatten()).chain(identity.into_iter().flatten());
         for number in numbers {
             // Writing to a string cannot fail.
             let _ = write!(claim, " {number}");
@@ -118,26 +142,27 @@ impl Caller {
                 valid_millis: number()?,
             })
         });
-        let receive = number().and_then(|session| {
-            let id = RequestId {
-                session: SessionId(session),
-                sequence: number()?,
-            };
-            let moves = number().unwrap_or(0);
-            let waited = Duration::from_millis(number().unwrap_or(0));
-            (id.is_resumable() && moves <= Resumable::MAX_MOVES).then_some(Resumable {
-                id,
-                moves,
-                waited,
-            })
-        });
+        let identity = Identity::from_numbers([(); 4].map(|()| number().unwrap_or(0)));
         Some(Caller {
             address,
             transport,
             port,
             grant,
-            receive,
+            identity,
         })
+    }
+
+    /// Makes a request look as it did before the router. The router must have proved that it has the cluster key.
+    pub(crate) fn restore_in<B>(self, request: &mut Request<B>) {
+        self.mark_if_remote(request);
+        request.extensions_mut().insert(self.transport);
+        request.extensions_mut().insert(RouterPort(self.port));
+    }
+
+    fn mark_if_remote<B>(self, request: &mut Request<B>) {
+        if !is_this_machine(self.address) {
+            request.extensions_mut().insert(RoutedFromNetwork);
+        }
     }
 }
 
@@ -159,24 +184,21 @@ pub(crate) fn restore<B>(
         return Ok(peer);
     };
     let caller = Caller::read(header, keys);
-    if let Some(Caller { grant, receive, .. }) = caller {
+    if let Some(caller) = caller {
         request.extensions_mut().insert(Routed {
             peer,
-            grant,
-            receive,
+            grant: caller.grant,
+            identity: caller.identity,
         });
     }
-    // This only takes permissions away, so it needs no signature.
-    if caller.is_some_and(|it| !is_this_machine(it.address)) {
-        request.extensions_mut().insert(RoutedFromNetwork);
-    }
     if keys.is_empty() {
+        // This only takes permissions away, so it needs no signature.
+        caller.inspect(|it| it.mark_if_remote(request));
         return Ok(peer);
     }
     let caller = caller.ok_or(UnknownRouter)?;
     request.headers_mut().remove(HEADER);
-    request.extensions_mut().insert(caller.transport);
-    request.extensions_mut().insert(RouterPort(caller.port));
+    caller.restore_in(request);
     Ok(caller.address)
 }
 
@@ -204,7 +226,7 @@ mod tests {
             transport: Transport::Tls,
             port: 80,
             grant: None,
-            receive: None,
+            identity: None,
         };
         caller.add_to(&mut request, key);
         request

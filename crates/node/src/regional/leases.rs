@@ -1,7 +1,7 @@
 //! A node's table of the [leases](Lease) of regional routers.
 //!
 //! A request that a router has given up must not be executed much later, for example by a node that was paused. So a
-//! request may enter the log only while its lease is valid. All requests from one router to this node share a lease, which
+//! request may enter the log only while its lease is valid. All HTTP requests from one router to this node share a lease, which
 //! each request and each probe renews with a grant. When the router gives up a request, it switches to a new lease number,
 //! and the old lease expires. A grant is dated on this node's own clock, which the router learns from its probes, so a
 //! grant that was delayed on its way does not last longer.
@@ -15,7 +15,7 @@ use zonemq_raft::timing::millis;
 use zonemq_raft::{Grant, Lease};
 
 /// A [`Grant`] as a router sends it: the lease with the number `lease` is valid for `valid_millis` from `at_millis`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RouterGrant {
     pub(super) lease: u64,
     /// When the router sent the grant, on the clock that this node reports in its probes.
@@ -49,7 +49,7 @@ impl RouterLeases {
         self.first_reading + millis(self.started.elapsed())
     }
 
-    /// Renews the lease that a grant names, unless the grant's time is implausible, and returns that lease.
+    /// Renews the lease that a grant names, and returns it.
     pub(crate) fn renew(&self, grant: RouterGrant) -> Lease {
         let mut all = self.by_number.lock();
         if !all.contains_key(&grant.lease) {
@@ -57,6 +57,12 @@ impl RouterLeases {
             all.retain(|_, lease| lease.is_shared());
         }
         let lease = all.entry(grant.lease).or_default();
+        self.renew_this(lease, grant);
+        lease.clone()
+    }
+
+    /// Renews a lease, unless the grant's time is implausible.
+    pub(crate) fn renew_this(&self, lease: &Lease, grant: RouterGrant) {
         if (self.first_reading..=self.clock_millis() + MAX_CLOCK_LEAD_MILLIS)
             .contains(&grant.at_millis)
         {
@@ -67,7 +73,6 @@ impl RouterLeases {
                 valid_for: Duration::from_millis(grant.valid_millis).min(Lease::LIMIT),
             });
         }
-        lease.clone()
     }
 }
 

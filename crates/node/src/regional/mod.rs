@@ -1,13 +1,17 @@
 //! The regional address: one address for the whole cluster. A router without persistent state passes each request to a
-//! healthy node. This folder has that router, and the nodes' side of its probes and leases.
+//! healthy node. This folder has that router, and the nodes' side of its probes, leases and links.
 
+mod attempt;
 pub(crate) mod caller;
 mod cluster_choice;
+mod forwarder;
 pub(crate) mod leases;
+pub(crate) mod link;
 mod monitor;
 mod operations;
 pub(crate) mod probe;
 mod ranking;
+mod repeats;
 pub(crate) mod router;
 pub(crate) mod traffic;
 mod upstream;

@@ -21,6 +21,7 @@ use zonemq_world::{Address, AnyWorld, Random, World};
 
 use super::caller::Caller;
 use super::cluster_choice::ClusterChoice;
+use super::link::handshake;
 use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use super::ranking::{Observation, Ranking, Reach};
 use super::upstream::{Probed, Upstream};
@@ -40,6 +41,9 @@ const LOST_AFTER: Duration = Duration::from_millis(2_500);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// The maximum number of reported members that are probed. Real clusters have far fewer.
 const MAX_MEMBERS: usize = 256;
+
+/// Each known node, with the tasks of its link and of its probes.
+type Nodes = BTreeMap<Address, (Arc<Upstream>, [AbortHandle; 2])>;
 
 /// The nodes to which the router currently sends requests.
 #[derive(Default)]
@@ -66,14 +70,14 @@ impl Monitor {
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
-        let mut nodes: BTreeMap<Address, (Arc<Upstream>, AbortHandle)> = BTreeMap::new();
+        let mut nodes = Nodes::new();
         let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
         loop {
             let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
                 .chain(members.iter().take(MAX_MEMBERS))
                 .collect();
-            for (_, (node, probe)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
-                probe.abort();
+            for (_, (node, tasks)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
+                tasks.iter().for_each(AbortHandle::abort);
                 node.set_left(Some(Reach::Nowhere));
             }
             while probes.try_join_next().is_some() {}
@@ -86,7 +90,10 @@ impl Monitor {
                         self.world.random().next_u64(),
                     ));
                     let probing = keep_probing(node.clone(), self.keys.clone(), observe.clone());
-                    (node, probes.spawn(probing))
+                    let (linked, keys) = (node.clone(), self.keys.clone());
+                    // A task of its own, so that the frames of a busy link do not poll the probe.
+                    let linking = async move { linked.keep_link(&keys).await };
+                    (node, [probes.spawn(linking), probes.spawn(probing)])
                 });
             }
             self.publish(&ranking, &nodes);
@@ -112,7 +119,7 @@ impl Monitor {
         }
     }
 
-    fn publish(&self, ranking: &Ranking, nodes: &BTreeMap<Address, (Arc<Upstream>, AbortHandle)>) {
+    fn publish(&self, ranking: &Ranking, nodes: &Nodes) {
         let (order, now) = (ranking.order(), Instant::now());
         let first = order.first().copied();
         let choice = Choice {
@@ -199,6 +206,8 @@ async fn probe(
             key,
             clock: report.clock_millis.map(RemoteClock::new),
             round_trip: began.elapsed(),
+            takes_repeats: report.accepts.repeats,
+            accepts_link: report.accepts.link == Some(handshake::VERSION),
             free_connections: headers
                 .get(FREE_CONNECTIONS)
                 .and_then(|it| it.to_str().ok()?.parse().ok()),
@@ -224,7 +233,7 @@ async fn get<T: DeserializeOwned>(
         transport: Transport::Tls,
         port: 0,
         grant: node.grant(),
-        receive: None,
+        identity: None,
     };
     unprivileged.add_to(&mut request, key);
     kept.take_if(|connection| !connection.is_open());

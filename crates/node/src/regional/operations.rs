@@ -2,6 +2,7 @@
 
 use axum::http::Request;
 use bytes::Bytes;
+use zonemq_sqs::shared::signed_service;
 
 use crate::api::handler::SENDS;
 use crate::body_memory::SMALL_BYTES;
@@ -23,6 +24,14 @@ pub(super) fn is_receive(request: &Request<Bytes>) -> bool {
         .filter(|(name, _)| name == "Action")
         .peekable();
     actions.peek().is_some() && actions.all(|(_, action)| action == "ReceiveMessage")
+}
+
+/// Whether a request says in its headers that it is for SQS or SNS.
+pub(super) fn is_for_queues_or_topics(request: &Request<Bytes>) -> bool {
+    match request.headers().get("x-amz-target") {
+        Some(target) => target.as_bytes().starts_with(b"AmazonSQS."),
+        None => matches!(signed_service(request), Some("sqs" | "sns")),
+    }
 }
 
 /// Whether a request names an operation that adds messages. A form is not decoded, since it can have megabytes.

@@ -13,6 +13,7 @@ use zonemq_world::{Host, World};
 
 use super::caller::Routed;
 use super::leases::RouterLeases;
+use super::link::handshake;
 use crate::encryption::keyring::nonce;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::client_requests::apply_request_faults;
@@ -48,8 +49,20 @@ pub(super) struct Report {
     pub(super) cluster: Option<String>,
     /// The node's clock, on which the router dates its grants (see `leases.rs`).
     pub(super) clock_millis: Option<u64>,
+    /// Missing from the reports of release 0.6.
+    #[serde(default)]
+    pub(super) accepts: Accepts,
     #[serde(default, skip_serializing_if = "FailingServices::is_empty")]
     pub(super) failing_services: FailingServices,
+}
+
+/// What a node accepts from a router besides single HTTP requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Accepts {
+    /// Whether it executes a request under the router's id, and recognizes its repeat (see `repeats.rs`).
+    pub(super) repeats: bool,
+    /// The version of its links. A node without a cluster key accepts none.
+    pub(super) link: Option<u8>,
 }
 
 /// The response at [`CERTIFICATE_PATH`]: a certificate with its private key, encrypted once with each cluster key.
@@ -112,6 +125,10 @@ async fn report(
             .cluster_id()
             .map(|id| format!("{} ({id:032x})", node.config.cluster)),
         clock_millis: Some(leases.clock_millis()),
+        accepts: Accepts {
+            repeats: true,
+            link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION),
+        },
         failing_services: (node.config.faults.as_ref())
             .map(ActiveFaults::failing_services_for_router)
             .unwrap_or_default(),

@@ -1,24 +1,28 @@
-//! A regional router's state for one node: its idle connections, the current lease (see `leases.rs`), and whether the
+//! A regional router's state for one node: its link, its idle connections, the current lease (see `leases.rs`), and whether the
 //! router has left the node (see `ranking.rs`).
 
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
+use zonemq_keys::RouterKey;
 use zonemq_raft::timing::millis;
 use zonemq_raft::{Grant, RemoteClock};
-use zonemq_world::{Address, AnyNetwork, Network};
+use zonemq_world::{Address, AnyNetwork, AnyStream, Network};
 
 use super::leases::RouterGrant;
+use super::link::client::Link;
 use super::ranking::Reach;
 use crate::http::client::Connection;
+use crate::http::connection_limit::SPARE_CONNECTIONS;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is kept. A node closes its idle connections later than this, because a request that crossed
 /// that close would fail.
 const MAX_IDLE: Duration = Duration::from_secs(5);
-const SPARE_CONNECTIONS: usize = 8;
 
 /// Idle connections with the time of their last use, the most recent last. There are at most as many as clients have had
 /// requests open at once.
@@ -28,10 +32,16 @@ pub(super) struct Upstream {
     pub(super) address: Address,
     network: AnyNetwork,
     idle: Mutex<Idle>,
+    /// The open link, if there is one.
+    link: Mutex<Option<Arc<Link>>>,
+    /// Notifies after each probe of a node that accepts links.
+    accepts_link: Notify,
     /// The node's reach while the router has left it; `None` while the node is in use.
     left: watch::Sender<Option<Reach>>,
     /// The number of the current lease.
     lease: watch::Sender<u64>,
+    /// The time until which the grants so far are valid at the node.
+    leased_until: Mutex<Instant>,
     probed: Mutex<Probed>,
 }
 
@@ -42,6 +52,8 @@ pub(super) struct Probed {
     pub(super) key: usize,
     pub(super) clock: Option<RemoteClock>,
     pub(super) round_trip: Duration,
+    pub(super) takes_repeats: bool,
+    pub(super) accepts_link: bool,
     /// How many more connections the node would accept, less those that the router has opened since the probe.
     pub(super) free_connections: Option<usize>,
 }
@@ -52,6 +64,9 @@ impl Upstream {
             address,
             network,
             idle: Mutex::default(),
+            link: Mutex::default(),
+            accepts_link: Notify::new(),
+            leased_until: Mutex::new(Instant::now()),
             left: watch::Sender::new(None),
             lease: watch::Sender::new(first_lease),
             probed: Mutex::default(),
@@ -59,7 +74,21 @@ impl Upstream {
     }
 
     pub(super) fn set_probed(&self, probed: Probed) {
-        *self.probed.lock() = probed;
+        let before = std::mem::replace(&mut *self.probed.lock(), probed);
+        if before.takes_repeats && !probed.takes_repeats {
+            // The node has been taken back to release 0.6, and may hold a repeat that it would not recognize.
+            self.lease.send_modify(|it| *it = it.wrapping_add(1));
+        }
+        let link = self.link.lock().clone();
+        match link {
+            Some(link) => link.ping(self.grant()),
+            None if probed.accepts_link => self.accepts_link.notify_waiters(),
+            None => {}
+        }
+    }
+
+    pub(super) fn takes_repeats(&self) -> bool {
+        self.probed.lock().takes_repeats
     }
 
     pub(super) fn key(&self) -> usize {
@@ -70,11 +99,22 @@ impl Upstream {
     /// clock.
     pub(super) fn grant(&self) -> Option<RouterGrant> {
         let probed = *self.probed.lock();
+        let (at_millis, grant) = (
+            probed.clock?.millis(),
+            Grant::now().across(probed.round_trip),
+        );
+        let mut leased_until = self.leased_until.lock();
+        *leased_until = (grant.at + grant.valid_for).max(*leased_until);
         Some(RouterGrant {
-            at_millis: probed.clock?.millis(),
-            valid_millis: millis(Grant::now().across(probed.round_trip).valid_for),
+            at_millis,
+            valid_millis: millis(grant.valid_for),
             lease: *self.lease.borrow(),
         })
+    }
+
+    /// The time by which each lease that has ended is invalid at the node.
+    pub(super) fn leased_until(&self) -> Instant {
+        *self.leased_until.lock()
     }
 
     /// Switches to the next lease if `number` is the current one, because a request under it has been given up.
@@ -93,12 +133,41 @@ impl Upstream {
 
     /// Whether a request would get a connection at once, while leaving [`SPARE_CONNECTIONS`] for operators.
     pub(super) fn has_room(&self) -> bool {
-        !self.idle.lock().is_empty()
-            || self
-                .probed
-                .lock()
-                .free_connections
-                .is_none_or(|it| it > SPARE_CONNECTIONS)
+        self.has_free_connections() || !self.idle.lock().is_empty()
+    }
+
+    fn has_free_connections(&self) -> bool {
+        let free = self.probed.lock().free_connections;
+        free.is_none_or(|it| it > SPARE_CONNECTIONS)
+    }
+
+    /// The link, if it is open and the node has room for a call.
+    pub(super) fn link(&self) -> Option<Arc<Link>> {
+        let link = self.link.lock().clone();
+        link.filter(|_| self.has_free_connections())
+    }
+
+    /// Keeps a link to the node open while that accepts one, and is not left. Leaving it resets the link, which discards
+    /// the requests that have not arrived.
+    pub(super) async fn keep_link(&self, keys: &[RouterKey]) {
+        loop {
+            self.accepts_link.notified().await;
+            let Some(key) = keys.get(self.key()) else {
+                continue;
+            };
+            let serving = async {
+                let opening = async { Link::open(self.dial().await?, key).await };
+                let (link, driver) = timeout(CONNECT_TIMEOUT, opening).await??;
+                *self.link.lock() = Some(link);
+                io::Result::<()>::Err(driver.run().await)
+            };
+            tokio::select! {
+                biased;
+                () = self.until_left(Reach::Majority) => {}
+                ended = serving => tracing::debug!(node = %self.address, ?ended, "a link ended"),
+            }
+            *self.link.lock() = None;
+        }
     }
 
     /// An idle connection, or a new one.
@@ -113,15 +182,21 @@ impl Upstream {
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, String> {
+        Connection::open(self.dial().await.map_err(|error| error.to_string())?).await
+    }
+
+    async fn dial(&self) -> io::Result<AnyStream> {
         if let Some(free) = &mut self.probed.lock().free_connections {
             *free = free.saturating_sub(1);
         }
-        let connecting = timeout(
-            CONNECT_TIMEOUT,
-            self.network.connect_abortive(&self.address),
-        );
-        let stream = connecting.await.map_err(|_| "no connection in time")?;
-        Connection::open(stream.map_err(|error| error.to_string())?).await
+        let connecting = self.network.connect_abortive(&self.address);
+        let connected = timeout(CONNECT_TIMEOUT, connecting).await;
+        connected.map_err(|_| io::Error::other("no connection in time"))?
+    }
+
+    /// Avoids the node until its next probe, since it has refused a call.
+    pub(super) fn note_refusal(&self) {
+        self.probed.lock().free_connections = Some(0);
     }
 
     /// Returns a connection to the idle pool, after its response has been read completely.

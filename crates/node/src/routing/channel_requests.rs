@@ -45,7 +45,12 @@ impl Router {
         self.execute_group_part(route, &command, None).await
     }
 
-    async fn knows_as_spread(&self, route: &Route, queue: &QueueKey) -> Result<bool, Unavailable> {
+    /// Whether the confirmed leader of a group knows a queue as spread.
+    pub(super) async fn knows_as_spread(
+        &self,
+        route: &Route,
+        queue: &QueueKey,
+    ) -> Result<bool, Unavailable> {
         let queue = queue.clone();
         let known = self
             .check(route, &Command::GetQueueUrl { queue }, None)

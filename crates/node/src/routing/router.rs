@@ -11,14 +11,13 @@ use std::time::Duration;
 
 use futures_util::future::Either;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
-use zonemq_queue::ids::{GroupId, QueueKey};
+use zonemq_queue::directory::Directory;
+use zonemq_queue::ids::{GroupId, RequestId};
 use zonemq_queue::spread::Spread;
-use zonemq_queue::state::Readiness;
-use zonemq_queue::time::Seconds;
 use zonemq_raft::{Continuation, LogThrottle, Peers};
 
 use super::groups::Groups;
@@ -26,22 +25,16 @@ use super::recovery_orders;
 use super::reports::Reports;
 use super::resumable::{NotFenced, Resumable};
 use super::route::Route;
-use super::routed_request::{RoutedRequest, longest_wait};
+use super::routed_request::RoutedRequest;
 use crate::body_memory::BodyMemory;
 use crate::http::refusal::Refusal;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
-use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
-/// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
-const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 /// Pause between retries, unless leadership changes.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// How long the first queues of a new cluster wait for its queue groups. Then they are created in its own group.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(5);
-/// The deadline of a whole receive is this much later than that of a single attempt, so that the attempt's more
-/// detailed error comes first.
-const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 
 /// The request has no reply that the client could rely on, usually because its deadline has passed. The request may
 /// still take effect.
@@ -128,6 +121,17 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
+        self.execute_first(command, requester, None)
+    }
+
+    /// Like [`execute_borrowed`](Self::execute_borrowed). If the command goes to its home, it has the `id` that a regional
+    /// router has given it, so that it [can be repeated](super::repeatable).
+    pub(crate) fn execute_first(
+        &self,
+        command: &Command,
+        requester: Option<&Requester>,
+        id: Option<RequestId>,
+    ) -> impl Future<Output = Result<Reply, Unavailable>> {
         // Not `async`, because another level of futures would enlarge that of a send.
         match command {
             Command::ReceiveMessages {
@@ -142,65 +146,7 @@ impl Router {
                 *wait_time,
                 u64::from(*max_messages),
             )),
-            _ => Either::Right(self.dispatch(command, requester)),
-        }
-    }
-
-    /// Executes a receive within its deadline, once there is memory for its response.
-    async fn receive(
-        &self,
-        command: &Command,
-        requester: Option<&Requester>,
-        queue: &QueueKey,
-        wait_time: Option<Seconds>,
-        max_messages: u64,
-    ) -> Result<Reply, Unavailable> {
-        if Resumable::is_resumed() && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
-            return Err(Unavailable::because(
-                "Another node failed during this receive. Messages that it may have received become visible again \
-                 after their visibility timeout. Try again.",
-            ));
-        }
-        let receive = async move {
-            match self.large_response(queue, max_messages) {
-                Some(bytes) => {
-                    let dispatch = move || self.dispatch(command, requester);
-                    Box::pin(self.with_response_memory((queue, max_messages), bytes, dispatch))
-                        .await
-                }
-                None => self.dispatch(command, requester).await,
-            }
-        };
-        // A receive can take any number of attempts, each with a request timeout of its own, so it needs an overall
-        // deadline.
-        tokio::select! {
-            biased;
-            reply = receive => match reply {
-                Ok(Ok(it)) if it.is_fence() => Err(Unavailable::because("This receive has moved to another node.")),
-                reply => reply,
-            },
-            () = self.until_overdue(queue, wait_time) => Err(Unavailable::because(
-                "The receive did not finish within its wait time and the request timeout. Messages that it may have \
-                 received become visible again after their visibility timeout. Try again.",
-            )),
-        }
-    }
-
-    /// The wait time of a receive: the `requested` one, or else the queue's default if this node has a replica that
-    /// knows it.
-    fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Option<Seconds> {
-        requested.or_else(|| {
-            let replica = self.groups.route_to_queue(queue).local_service()?;
-            replica.group.read(|state| state.receive_wait_time(queue))
-        })
-    }
-
-    /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
-    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
-        let overdue = Resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
-        // Twice, because this node may not have applied a change of the queue's wait time yet.
-        for _ in 0..2 {
-            sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
+            _ => Either::Right(self.dispatch(command, requester, id)),
         }
     }
 
@@ -210,10 +156,11 @@ impl Router {
     }
 
     /// Executes a command in the groups that it concerns.
-    async fn dispatch(
+    pub(super) async fn dispatch(
         &self,
         command: &Command,
         requester: Option<&Requester>,
+        id: Option<RequestId>,
     ) -> Result<Reply, Unavailable> {
         let requester = requester.filter(|by| by.verified.is_some() || command.changes_queues());
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
@@ -224,13 +171,12 @@ impl Router {
         let since = Resumable::start();
         loop {
             let directory = self.groups.directory();
-            let home = command.group(directory);
-            let home = self.groups.route(home.unwrap_or(GroupId::CLUSTER));
+            let home = self.home_in(directory, command);
             if directory.is_in_force() && self.may_overtake(command) {
                 Box::pin(self.await_channels(command)).await?;
             }
             let reply = if !directory.is_in_force() {
-                self.execute_single_group(home, command, requester).await?
+                self.execute_under(id, home, command, requester).await?
             } else if command.spans_groups() {
                 Box::pin(self.execute_cross_group(home, command, requester)).await?
             } else if command.confirmation_token().is_some() {
@@ -240,7 +186,7 @@ impl Router {
             } else if let Some(spread) = self.known_spread(command) {
                 Box::pin(self.execute_spread(command, requester, spread, since)).await?
             } else {
-                self.execute_single_group(home, command, requester).await?
+                self.execute_under(id, home, command, requester).await?
             };
             // The leader may know more than this node: that the queue is spread, or that there are queue groups.
             match (Spread::told_by(&reply), directory.is_in_force()) {
@@ -263,6 +209,12 @@ impl Router {
             // Learn the directory of groups, and route the command again.
             Box::pin(self.until_current(self.groups.of_cluster())).await?;
         }
+    }
+
+    /// The group of the queue or topic that a command names, or else the cluster's own group.
+    pub(super) fn home_in(&self, directory: &Directory, command: &Command) -> &Route {
+        let home = command.group(directory);
+        self.groups.route(home.unwrap_or(GroupId::CLUSTER))
     }
 
     /// Whether this is a new cluster that is about to get queue groups.
@@ -310,86 +262,26 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
+        self.execute_under(None, route, command, requester)
+    }
+
+    /// Like [`execute_single_group`](Self::execute_single_group), under this id instead of one of the node.
+    pub(super) fn execute_under(
+        &self,
+        id: Option<RequestId>,
+        route: &Route,
+        command: &Command,
+        requester: Option<&Requester>,
+    ) -> impl Future<Output = Result<Reply, Unavailable>> {
         match command {
             Command::ReceiveMessages { .. } => {
                 Either::Left(self.receive_in_group(route, command, requester))
             }
             _ => Either::Right(async move {
-                let routed = RoutedRequest::Execute(command, requester, route.session.begin());
+                let ticket = route.session.begin().with_id(id);
+                let routed = RoutedRequest::Execute(command, requester, ticket);
                 self.until_done(route, &routed).await
             }),
-        }
-    }
-
-    /// Executes a receive in one group: fences its earlier attempts if it was resumed, and waits for messages.
-    async fn receive_in_group(
-        &self,
-        route: &Route,
-        command: &Command,
-        requester: Option<&Requester>,
-    ) -> Result<Reply, Unavailable> {
-        let since = Resumable::start();
-        if let Command::ReceiveMessages { queue, .. } = command
-            && Resumable::is_resumed()
-        {
-            let session = &route.session;
-            let execute = |route, fence| async move {
-                let routed = RoutedRequest::Execute(&fence, None, session.begin());
-                self.until_done(route, &routed).await
-            };
-            if let Some((attempt, _)) =
-                Box::pin(Resumable::fence_earlier(queue, &[route], execute)).await?
-            {
-                let routed = RoutedRequest::Execute(command, requester, session.begin());
-                return Box::pin(Resumable::scope(
-                    Some(attempt),
-                    self.until_done(route, &routed),
-                ))
-                .await;
-            }
-        }
-        if should_wait_first(route, command, requester) {
-            self.groups.of_cluster().admission.admitted().await;
-        } else {
-            let routed = RoutedRequest::Execute(command, requester, route.session.begin());
-            match self.retry_until_reply(route, &routed).await? {
-                LeaderReply::Done(reply) => return Ok(reply),
-                LeaderReply::NothingYet => Pace::since(since).after_empty_attempt().await,
-                other => return Err(Unavailable::unexpected(&other)),
-            }
-        }
-        Box::pin(self.long_poll(route, command, requester, since)).await
-    }
-
-    /// Hands a receive to the leader, which executes it once there is a message.
-    async fn long_poll(
-        &self,
-        route: &Route,
-        command: &Command,
-        requester: Option<&Requester>,
-        since: Instant,
-    ) -> Result<Reply, Unavailable> {
-        let mut ticket = route.session.begin_alone();
-        let mut pace = Pace::since(since);
-        loop {
-            let routed = RoutedRequest::LongPoll {
-                command,
-                requester,
-                ticket: &ticket,
-                node: self.me,
-                since,
-                last_until: self
-                    .stopping
-                    .borrow()
-                    .then(|| Instant::now() + LAST_ATTEMPT),
-            };
-            match self.retry_until_reply(route, &routed).await? {
-                LeaderReply::Done(reply) => return Ok(reply),
-                LeaderReply::NothingYet => ticket = route.session.begin_alone(),
-                LeaderReply::Ready => {}
-                other => return Err(Unavailable::unexpected(&other)),
-            }
-            pace.after_empty_attempt().await;
         }
     }
 
@@ -443,25 +335,4 @@ impl Router {
 /// Whether a send has stored any of its messages.
 pub(super) fn has_stored(reply: &Reply) -> bool {
     matches!(reply, Ok(Outcome::Sent(each)) if each.iter().any(Result::is_ok))
-}
-
-/// Whether a receiver should wait before its first attempt: it names a wait time and no attempt id, and this node has a
-/// replica that knows of no visible message. A receiver that the replica's policies deny does not wait, so that it is
-/// rejected at once.
-fn should_wait_first(route: &Route, command: &Command, requester: Option<&Requester>) -> bool {
-    let Command::ReceiveMessages {
-        queue,
-        wait_time: Some(Seconds(1..)),
-        attempt_id: None,
-        ..
-    } = command
-    else {
-        return false;
-    };
-    route.local_service().is_some_and(|replica| {
-        matches!(
-            replica.readiness(queue),
-            Readiness::Empty | Readiness::At(_)
-        ) && requester.is_none_or(|by| replica.allows(by, command).is_ok())
-    })
 }

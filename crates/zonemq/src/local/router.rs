@@ -138,6 +138,7 @@ pub(crate) async fn start_here(
     folder: &DataFolder,
     cluster: &Cluster,
     port: u16,
+    repeats: bool,
     traffic: Option<mpsc::Sender<Traffic>>,
 ) -> Result<RegionalRouter, Failure> {
     let key = key_file::read_file(&folder.key_file())?;
@@ -151,6 +152,7 @@ pub(crate) async fn start_here(
         host_names: Vec::new(),
         tls: cluster.service.tls.is_some(),
         open_files: open_files::raise_limit()?,
+        repeats,
         traffic,
         other_services: other_services.map(|to| (to, cluster.service.host_names.clone())),
     };

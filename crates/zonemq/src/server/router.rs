@@ -99,6 +99,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         host_names: args.host_names,
         tls: args.tls.is_some(),
         open_files: open_files::raise_limit()?,
+        repeats: true,
         traffic: None,
         other_services,
     };

@@ -23,6 +23,7 @@ pub(crate) struct Chaos(Mutex<State>);
 pub(crate) struct State {
     /// The active behaviours, each with the name of the queue or topic that it affects, or `None` for all.
     active: Vec<(Behaviour, Option<String>)>,
+    has_been_on: bool,
     pub(crate) ledger: Ledger,
 }
 
@@ -41,7 +42,14 @@ impl Chaos {
     }
 
     pub(super) fn set(&self, active: Vec<(Behaviour, Option<String>)>) {
-        self.locked().active = active;
+        let mut state = self.locked();
+        state.has_been_on |= !active.is_empty();
+        state.active = active;
+    }
+
+    /// Whether any behaviour is or was active. Its traces, such as marked receipt handles, outlast it.
+    pub(crate) fn has_been_on(&self) -> bool {
+        self.locked().has_been_on
     }
 
     pub(super) fn report(&self) -> Report {

@@ -6,10 +6,12 @@ use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::{Instant, sleep};
 use tokio_rustls::{TlsConnector, client};
+use zonemq_queue::cluster::requester::Transport;
 
 use super::*;
-use crate::http::connection_limit::ClientsWaiting;
+use crate::http::connection_limit::{ClientsWaiting, ConnectionLimit};
 use crate::http::connection_timeouts::{IDLE_TIMEOUT, TimeoutStream};
+use crate::http::protocols::{Accepted, Protocols};
 use crate::tls::certificate_authority::{Authority, subject_alt_name};
 
 const CLUSTER: &str = "a cluster";
@@ -18,24 +20,38 @@ fn authority(secret: &[u8]) -> Authority {
     Authority::read(CLUSTER, secret).expect("it was just made")
 }
 
-fn port(authority: &Authority, names: &[&str]) -> TlsDetector {
+fn port(authority: &Authority, names: &[&str]) -> TlsServer {
     let names = names
         .iter()
         .filter_map(|name| subject_alt_name(name))
         .collect();
     let certificate = ShownCertificate::default();
     certificate.show(authority.issue(1, names).expect("a certificate"));
-    TlsDetector::new(certificate).expect("TLS is known")
+    TlsServer::new(certificate).expect("TLS is known")
 }
 
 /// A new connection to this port, and its other end.
-fn connect(port: &TlsDetector) -> (DuplexStream, impl Future<Output = Accepted>) {
+fn connect(
+    port: &TlsServer,
+) -> (
+    DuplexStream,
+    impl Future<Output = io::Result<(AnyStream, Transport)>>,
+) {
     let (here, there) = duplex(1 << 16);
     let port = port.clone();
     let accepted = async move {
         let stream = TimeoutStream::new(there, ClientsWaiting::default());
         let requests = stream.requests();
-        port.accept(Box::new(stream), &requests).await
+        let accepted = Accepted {
+            stream: Box::new(stream),
+            requests,
+            usage: ConnectionLimit::new(1).usage(),
+            permit: None,
+        };
+        let (tls, links) = (Some(port), None);
+        let opened = Protocols { tls, links }.open(accepted).await?;
+        let (stream, transport, _) = opened.expect("it is no link");
+        Ok((stream, transport))
     };
     (here, accepted)
 }

@@ -55,7 +55,12 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     run::check_writable(outputs)?;
     let (up, queues) = args.options_of_up()?;
     let (traffic, requests) = mpsc::channel(WAITING_REQUESTS);
-    let mut runner = args.runner(up, queues.as_ref(), Entry::Regional(Some(traffic)))?;
+    let entry = Entry::Regional {
+        // A scenario tests the retries of the application, which needs them at AWS and behind other proxies.
+        repeats: false,
+        traffic: Some(traffic),
+    };
+    let mut runner = args.runner(up, queues.as_ref(), entry)?;
     let size = scenario.cluster;
     let test_cluster = TestCluster::build(size, size.queue_groups, &runner.up, &mut runner.stop);
     let test_cluster = test_cluster.await?;

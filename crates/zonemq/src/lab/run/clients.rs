@@ -56,7 +56,7 @@ impl Clients {
         let nodes = Nodes::from(nodes);
         let router = match load.address {
             ClientAddress::Zone => None,
-            _ => Some(router::start_here(folder, cluster, 0, None).await?),
+            _ => Some(router::start_here(folder, cluster, 0, true, None).await?),
         };
         let mut working = JoinSet::new();
         let mut zones = BTreeMap::new();

@@ -190,7 +190,11 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let (mut up, queues) = args.options_of_up()?;
     up.extend(["--zones".into(), args.zones.join(",").into()]);
     let entry = if args.regional {
-        Entry::Regional(None)
+        Entry::Regional {
+            // Chaos must see each request, and does not see those that can be repeated.
+            repeats: args.chaos.is_none(),
+            traffic: None,
+        }
     } else {
         Entry::FirstNode
     };

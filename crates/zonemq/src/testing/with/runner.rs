@@ -65,8 +65,13 @@ pub(crate) struct Runner {
 /// The address that the command gets.
 pub(crate) enum Entry {
     FirstNode,
-    /// That of a router in this process, which may report the requests.
-    Regional(Option<mpsc::Sender<Traffic>>),
+    /// That of a router in this process.
+    Regional {
+        /// Whether the router repeats the requests of a node that fails.
+        repeats: bool,
+        /// Gets a report of each request.
+        traffic: Option<mpsc::Sender<Traffic>>,
+    },
 }
 
 /// A run that nobody watches.
@@ -190,10 +195,10 @@ impl Runner {
     ) -> Result<Option<u8>, Failure> {
         let router = match &self.entry {
             Entry::FirstNode => None,
-            Entry::Regional(traffic) => Some(
-                router::start_here(folder, cluster, self.port.unwrap_or(0), traffic.clone())
-                    .await?,
-            ),
+            Entry::Regional { repeats, traffic } => {
+                let port = self.port.unwrap_or(0);
+                Some(router::start_here(folder, cluster, port, *repeats, traffic.clone()).await?)
+            }
         };
         let regional = router.as_ref().map(RegionalRouter::address);
         let environment = SdkEnvironment::for_command(

@@ -1,0 +1,60 @@
+//! Tells plain HTTP, TLS and the link of a regional router apart by the first byte, so that one port serves all three.
+
+use std::io;
+use std::sync::Arc;
+
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::sync::mpsc;
+use zonemq_queue::cluster::requester::Transport;
+use zonemq_world::AnyStream;
+
+use super::connection_limit::{ConnectionPermit, ConnectionUsage};
+use super::connection_timeouts::ConnectionRequests;
+use super::tls_acceptor::{TLS_HANDSHAKE, TlsServer};
+
+/// The first byte of the link of a regional router. Neither HTTP nor TLS begins with it.
+pub(crate) const LINK_START: u8 = 0;
+
+/// What a port serves besides plain HTTP.
+#[derive(Clone, Default)]
+pub(crate) struct Protocols {
+    pub(crate) tls: Option<TlsServer>,
+    /// Gets the connections that begin with [`LINK_START`].
+    pub(crate) links: Option<mpsc::Sender<Accepted>>,
+}
+
+/// A new connection, with its slot of the connection limit.
+pub(crate) struct Accepted {
+    pub(crate) stream: AnyStream,
+    pub(crate) requests: Arc<ConnectionRequests>,
+    pub(crate) usage: ConnectionUsage,
+    pub(super) permit: Option<ConnectionPermit>,
+}
+
+/// A connection that is ready for HTTP, whether it uses TLS, and its slot.
+pub(super) type Opened = (AnyStream, Transport, Option<ConnectionPermit>);
+
+impl Protocols {
+    /// Makes a connection ready for HTTP. Returns `None` for a link, which is handed over.
+    pub(super) async fn open(self, mut accepted: Accepted) -> io::Result<Option<Opened>> {
+        let mut first = None;
+        if self.tls.is_some() || self.links.is_some() {
+            // The buffer holds only the inspected byte, so later reads bypass it.
+            let mut stream = BufReader::with_capacity(1, accepted.stream);
+            first = stream.fill_buf().await?.first().copied();
+            accepted.stream = Box::new(stream);
+        }
+        Ok(match (first, self.tls, self.links) {
+            (Some(TLS_HANDSHAKE), Some(tls), _) => {
+                let stream = tls.accept(accepted.stream, &accepted.requests).await?;
+                Some((stream, Transport::Tls, accepted.permit))
+            }
+            (Some(LINK_START), _, Some(links)) => {
+                // If the channel is full, the link is closed, and its router tries again.
+                let _ = links.try_send(accepted);
+                None
+            }
+            _ => Some((accepted.stream, Transport::Plain, accepted.permit)),
+        })
+    }
+}

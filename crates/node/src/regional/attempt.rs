@@ -1,0 +1,194 @@
+//! One attempt of a regional router to get a response from a node: on the node's link, or on an HTTP connection.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::header::EXPECT;
+use axum::http::{Request, Response, Version};
+use bytes::Bytes;
+use futures_util::stream;
+use http_body_util::Full;
+use hyper::body::Body as _;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout_at};
+use zonemq_keys::RouterKey;
+
+use super::caller::Caller;
+use super::link::client::{Link, NoResponse};
+use super::monitor::Choice;
+use super::ranking::Reach;
+use super::upstream::Upstream;
+use crate::body_memory::{BodyMemory, SMALL_BYTES};
+use crate::http::client::Connection;
+
+/// After the start, requests wait up to this long for the first node to answer its probe.
+const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);
+/// How long a request whose lease has ended still waits for a reply that may be on its way.
+const LAST_REPLY_WAIT: Duration = Duration::from_millis(500);
+
+/// The router's access to the nodes.
+pub(super) struct Nodes {
+    pub(super) started: Instant,
+    pub(super) keys: Arc<[RouterKey]>,
+    pub(super) choice: watch::Receiver<Choice>,
+    pub(super) responses: BodyMemory,
+}
+
+/// How a request travels to its node.
+pub(super) enum Way {
+    Link(Arc<Link>),
+    /// Boxed, so that the future of a request on a link stays small.
+    Http(Box<Connection>),
+}
+
+/// The body of a node's response.
+pub(super) enum Content {
+    /// A body that was read completely before it is passed on. If the node fails, the client gets 503 and not half a
+    /// response.
+    Whole(Bytes),
+    /// A body of unknown length, such as the event stream of the console.
+    Stream(Body),
+}
+
+impl Nodes {
+    /// Returns a way to the best node that can be reached. The error is a message for the client.
+    pub(super) async fn connect(
+        &self,
+        needed: Reach,
+        may_use_link: bool,
+    ) -> Result<(Arc<Upstream>, Way), String> {
+        if may_use_link
+            && let Some(best) = self.choice.borrow().nodes.first()
+            && let Some(link) = best.link()
+        {
+            return Ok((best.clone(), Way::Link(link)));
+        }
+        Box::pin(self.search(needed, may_use_link)).await
+    }
+
+    /// Tries the nodes in turn. If the best node is near its connection limit, nodes with room come first, since a request
+    /// would have to wait there.
+    async fn search(
+        &self,
+        needed: Reach,
+        may_use_link: bool,
+    ) -> Result<(Arc<Upstream>, Way), String> {
+        if self.choice.borrow().nodes.is_empty() {
+            let mut choice = self.choice.clone();
+            let has_nodes = choice.wait_for(|it| !it.nodes.is_empty());
+            let _ = timeout_at(self.started + FIRST_PROBE_WAIT, has_nodes).await;
+        }
+        let mut nodes = self.choice.borrow().nodes.clone();
+        if nodes.first().is_some_and(|it| !it.has_room()) {
+            nodes.sort_by_cached_key(|it| !it.has_room());
+        }
+        for node in nodes {
+            if let Some(link) = node.link().filter(|_| may_use_link) {
+                return Ok((node, Way::Link(link)));
+            }
+            let connection = tokio::select! {
+                biased;
+                () = node.until_left(needed) => continue,
+                connection = node.connection() => connection,
+            };
+            if let Ok(connection) = connection {
+                return Ok((node, Way::Http(Box::new(connection))));
+            }
+        }
+        Err(format!(
+            "No node can be reached ({}). The request had no effect; it may be sent again.",
+            self.choice.borrow().problems
+        ))
+    }
+
+    /// Sends the request to one node. After an error, the request is given up there, and its lease is no longer renewed.
+    pub(super) async fn attempt(
+        &self,
+        node: &Arc<Upstream>,
+        way: Way,
+        request: &Request<Bytes>,
+        caller: Caller,
+        needed: Reach,
+    ) -> Result<Response<Content>, NoResponse> {
+        match way {
+            Way::Link(link) => {
+                let response = link.exchange(request, &caller, &self.responses).await;
+                Ok(response?.map(Content::Whole))
+            }
+            Way::Http(connection) => {
+                let response = self.over_http(node, *connection, request, caller, needed);
+                Box::pin(response).await.map_err(NoResponse::Failed)
+            }
+        }
+    }
+
+    async fn over_http(
+        &self,
+        node: &Arc<Upstream>,
+        connection: Connection,
+        request: &Request<Bytes>,
+        caller: Caller,
+        needed: Reach,
+    ) -> Result<Response<Content>, String> {
+        let mut request = request.clone().map(Full::new);
+        // The router has the whole body already, so the node need not send `100 Continue`.
+        request.headers_mut().remove(EXPECT);
+        caller.add_to(&mut request, self.keys.get(node.key()));
+        let lease = caller.grant.map(|it| it.lease);
+        let has_no_lease = async {
+            node.until_lease_ends(caller.identity.and(lease)?).await;
+            Box::pin(sleep(LAST_REPLY_WAIT)).await;
+            Some("another request there has failed".to_owned())
+        };
+        let result = tokio::select! {
+            biased;
+            result = exchange(node, connection, request, needed, &self.responses) => result,
+            () = node.until_left(needed) => Err("it is paused, or cut off".to_owned()),
+            Some(why) = has_no_lease => Err(why),
+        };
+        if let (Err(_), Some(lease)) = (&result, lease) {
+            node.end_lease(lease);
+        }
+        result
+    }
+}
+
+/// Sends a request on a connection, and reads the response. If this future or a streamed response is dropped, the
+/// connection is reset, so the node sees that its client has hung up.
+async fn exchange(
+    node: &Arc<Upstream>,
+    mut connection: Connection,
+    request: Request<Full<Bytes>>,
+    needed: Reach,
+    memory: &BodyMemory,
+) -> Result<Response<Content>, String> {
+    let (head, body) = connection.send(request).await?.into_parts();
+    let content = if let Some(length) = body.size_hint().exact() {
+        // While the router waits for memory, the response stays at the node, which slows down its own large responses.
+        let _reserved = match length {
+            ..=SMALL_BYTES => None,
+            _ => Some(Box::pin(memory.reserve(length)).await),
+        };
+        let length = usize::try_from(length).unwrap_or(usize::MAX);
+        let whole = connection.read(body, length).await?;
+        // After an HTTP/1.0 response, hyper would send all later requests on this connection as HTTP/1.0, so it is not
+        // reused.
+        if head.version != Version::HTTP_10 {
+            node.keep(connection);
+        }
+        Content::Whole(memory.count(whole))
+    } else {
+        let state = (node.clone(), connection, body);
+        let parts = stream::unfold(state, move |(node, mut connection, mut body)| async move {
+            let part = tokio::select! {
+                part = connection.read_part(&mut body) => part?,
+                () = node.until_left(needed) => Err("the node does not respond".to_owned()),
+            };
+            Some((part.map_err(io::Error::other), (node, connection, body)))
+        });
+        Content::Stream(Body::from_stream(parts))
+    };
+    Ok(Response::from_parts(head, content))
+}

@@ -1,0 +1,199 @@
+//! Answers a request at the regional address: reads it, sends it to a node, and repeats it at another node if that fails
+//! and `repeats.rs` allows it. Otherwise the client gets status 503, and decides whether to send it again.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::header::CONNECTION;
+use axum::http::{Request, Response, StatusCode};
+use axum::response::IntoResponse;
+use bytes::Bytes;
+use hyper::body::Incoming;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_sqs::{Denial, transport};
+use zonemq_world::{AnyWorld, World};
+
+use super::attempt::{Content, Nodes};
+use super::caller::Caller;
+use super::link::client::NoResponse;
+use super::link::frame;
+use super::operations::{is_for_queues_or_topics, is_send};
+use super::ranking::Reach;
+use super::repeats::Sessions;
+use super::traffic::{Pending, Traffic};
+use crate::access::authentication::Denied;
+use crate::access::path_permissions::is_own_path;
+use crate::api::forwarding::{Forwarding, ServiceCall, is_for_other_service};
+use crate::api::handler::request_id;
+use crate::api::service_call::Failure;
+use crate::config::{OtherServices, PlainHttp};
+use crate::http::early_close::CloseGuard;
+use crate::http::origin_check::OriginCheck;
+use crate::http::refusal::Refusal;
+use crate::http::request_body::RequestBodies;
+
+const REPEAT_PAUSE: Duration = Duration::from_millis(20);
+
+pub(super) struct Forwarder {
+    pub(super) world: AnyWorld,
+    pub(super) port: u16,
+    pub(super) nodes: Nodes,
+    pub(super) sessions: Sessions,
+    pub(super) request_bodies: RequestBodies,
+    pub(super) traffic: Option<mpsc::Sender<Traffic>>,
+    pub(super) other_services: Option<(OtherServices, OriginCheck)>,
+}
+
+impl Forwarder {
+    pub(super) async fn answer(
+        self: Arc<Self>,
+        caller: SocketAddr,
+        request: Request<Incoming>,
+        guard: CloseGuard,
+    ) -> Response<Body> {
+        if let Some((to, origin_check)) = &self.other_services
+            && is_for_other_service(to, &request)
+        {
+            let forwarding = Forwarding {
+                to,
+                world: &self.world,
+                origin_check,
+                plain_http: PlainHttp::FromAnywhere,
+                failing: self.nodes.choice.borrow().failing_services.clone(),
+            };
+            let forwarding = forwarding.forward(caller.ip().to_canonical(), request.map(Body::new));
+            let response = Box::pin(forwarding).await;
+            if let Some((traffic, call)) = self.traffic.as_ref().zip(response.extensions().get()) {
+                let _ =
+                    Box::pin(traffic.send(Traffic::OtherService(ServiceCall::clone(call)))).await;
+            }
+            return response;
+        }
+        let (head, body) = request.into_parts();
+        let mut request = Request::from_parts(head, Bytes::new());
+        let _reserved = match self.request_bodies.read(body).await {
+            Ok((body, reserved)) => {
+                *request.body_mut() = body;
+                reserved
+            }
+            Err(why) => {
+                let response = Failure::not_read(&request, why)
+                    .into_response(&request_id(self.world.random()));
+                return response.map(Body::from);
+            }
+        };
+        let mut guard = Some(guard);
+        CloseGuard::keep_if(&mut guard, is_send(&request)).await;
+        let is_own = is_own_path(request.uri().path());
+        let pending = match self.traffic.as_ref().filter(|_| !is_own) {
+            Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
+            None => None,
+        };
+        // An isolated node can still serve its own paths, such as its status, so these need no majority.
+        let needed = if is_own { Reach::Node } else { Reach::Majority };
+        let response = match self.forward(caller, &request, needed).await {
+            Ok(response) => response,
+            Err(why) if is_own => return Refusal::unavailable(why).into_response(),
+            Err(why) => {
+                let denial = Denial::Undecided;
+                let failure = Failure::denied(&request, Denied { denial, why });
+                (failure.into_response(&request_id(self.world.random()))).map(Content::Whole)
+            }
+        };
+        let whole = match response.body() {
+            Content::Whole(body) => Some(body.clone()),
+            Content::Stream(_) => None,
+        };
+        if let (Some(pending), Some(body), status) = (pending, whole, response.status()) {
+            Box::pin(pending.end(status, body)).await;
+        }
+        response.map(|content| match content {
+            Content::Whole(body) => Body::from(body),
+            Content::Stream(body) => body,
+        })
+    }
+
+    /// Sends the request to one node after the other, until one responds. The error is a message for the client.
+    async fn forward(
+        &self,
+        address: SocketAddr,
+        request: &Request<Bytes>,
+        needed: Reach,
+    ) -> Result<Response<Content>, String> {
+        let is_api = needed == Reach::Majority;
+        let mut attempts = is_api.then(|| self.sessions.begin(request)).flatten();
+        let mut may_use_link =
+            is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
+        // Why the latest attempt has failed that may have had an effect.
+        let mut failure: Option<String> = None;
+        loop {
+            let connected = self.nodes.connect(needed, may_use_link).await;
+            let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
+            let identity = attempts.as_ref().and_then(|it| it.identity_at(&node));
+            if let (None, Some(why)) = (identity, &failure) {
+                return Err(why.clone());
+            }
+            let caller = Caller {
+                address,
+                transport: transport(request),
+                port: self.port,
+                grant: node.grant(),
+                identity,
+            };
+            let at = &node.address;
+            let why = match self
+                .nodes
+                .attempt(&node, way, request, caller, needed)
+                .await
+            {
+                Ok(response) if identity.is_some() && is_shutdown_response(&response) => {
+                    format!(
+                        "The node at {at} has given up this request. It was not acknowledged, but may still take \
+                         effect; it may be sent again."
+                    )
+                }
+                // A status 4xx promises that the request has had no effect, which an earlier attempt may have had.
+                Ok(response)
+                    if failure.is_some()
+                        && response.status().is_client_error()
+                        && !is_injected(Bug::RefusalOfRepeatPassedOn) =>
+                {
+                    return Err(format!(
+                        "The first node failed during this request, and the node at {at} has refused it with status {}. \
+                         The request may have taken effect; it may be sent again.",
+                        response.status()
+                    ));
+                }
+                Ok(response) => return Ok(response),
+                Err(NoResponse::NotExecuted) => {
+                    node.note_refusal();
+                    may_use_link = false;
+                    continue;
+                }
+                Err(NoResponse::Failed(why)) => format!(
+                    "The node at {at} failed during this request ({why}). The request was not acknowledged, but may \
+                     still take effect; it may be sent again."
+                ),
+            };
+            let attempts = attempts.as_mut().filter(|_| identity.is_some());
+            if !attempts.is_some_and(|it| it.go_on_after(&node)) {
+                return Err(why);
+            }
+            failure = Some(why);
+            Box::pin(sleep(REPEAT_PAUSE)).await;
+        }
+    }
+}
+
+/// Whether a response is a 503 that also closes the connection, as a node sends when it shuts down.
+fn is_shutdown_response<B>(response: &Response<B>) -> bool {
+    response.status() == StatusCode::SERVICE_UNAVAILABLE
+        && response
+            .headers()
+            .get(CONNECTION)
+            .is_some_and(|it| it == "close")
+}

@@ -1,0 +1,257 @@
+//! The router's end of a link: a table of the open calls, and the task that hands each response to its call.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use axum::http::{Request, Response};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::io::ReadHalf;
+use tokio::sync::{Notify, oneshot};
+use zonemq_keys::RouterKey;
+use zonemq_world::AnyStream;
+
+use super::frame::{self, Frame, FrameReader, Kind};
+use super::handshake;
+use super::outbox::{FULL_BYTES, Outbox};
+use crate::body_memory::BodyMemory;
+use crate::regional::caller::Caller;
+use crate::regional::leases::RouterGrant;
+
+/// A link without calls is pinged after this many probes, so that the node and firewalls keep it open.
+const IDLE_PROBES: u32 = 50;
+/// A link is broken if it stays silent during this many pings. Each follows a probe that the node has answered on another
+/// connection, so a paused node keeps its link.
+const MAX_UNANSWERED_PINGS: u32 = 20;
+
+/// Why a request has no response from a node.
+#[derive(Debug)]
+pub(in crate::regional) enum NoResponse {
+    /// The node has not executed the request, and never will.
+    NotExecuted,
+    /// The node may have executed the request. The text is the reason.
+    Failed(String),
+}
+
+pub(in crate::regional) struct Link {
+    outbox: Outbox,
+    calls: Mutex<Calls>,
+    is_silent: Notify,
+}
+
+#[derive(Default)]
+struct Calls {
+    open: BTreeMap<u64, Awaited>,
+    last_number: u64,
+    has_ended: bool,
+    /// The probes and the pings since the node has last sent anything on this link.
+    probes: u32,
+    pings: u32,
+}
+
+/// What an open call waits for. If this is dropped, the call fails.
+enum Awaited {
+    Response(oneshot::Sender<Reply>),
+    LargeBody {
+        to: oneshot::Sender<Bytes>,
+        length: usize,
+        arrived: Vec<u8>,
+    },
+}
+
+enum Reply {
+    Whole(Response<Bytes>),
+    /// A response without its body, the length of that, and where it arrives after a pull.
+    Large(Response<Bytes>, usize, oneshot::Receiver<Bytes>),
+    NotExecuted,
+}
+
+/// Cancels its call if that is still open when this is dropped, so that the node sees that the client has hung up.
+struct CancelGuard<'l>(&'l Link, u64);
+
+impl Drop for CancelGuard<'_> {
+    fn drop(&mut self) {
+        let CancelGuard(link, call) = self;
+        if link.calls.lock().open.remove(call).is_some() {
+            link.outbox.signal(Kind::Cancel, *call);
+        }
+    }
+}
+
+/// Reads and writes a link. When this is dropped, the connection is reset, and all open calls fail.
+pub(in crate::regional) struct Driver {
+    link: Arc<Link>,
+    reader: FrameReader<ReadHalf<AnyStream>>,
+}
+
+impl Link {
+    pub(in crate::regional) async fn open(
+        mut stream: AnyStream,
+        key: &RouterKey,
+    ) -> io::Result<(Arc<Link>, Driver)> {
+        handshake::prove(&mut stream, key).await?;
+        let (reading, writing) = tokio::io::split(stream);
+        let link = Arc::new(Link {
+            outbox: Outbox::new(writing),
+            calls: Mutex::default(),
+            is_silent: Notify::new(),
+        });
+        let reader = FrameReader::new(reading);
+        Ok((link.clone(), Driver { link, reader }))
+    }
+
+    /// Sends a request, and waits for its response. A large body stays at the node until `memory` has room for it.
+    pub(in crate::regional) async fn exchange(
+        &self,
+        request: &Request<Bytes>,
+        caller: &Caller,
+        memory: &BodyMemory,
+    ) -> Result<Response<Bytes>, NoResponse> {
+        let (call, reply) = self.begin().ok_or(NoResponse::NotExecuted)?;
+        let _guard = CancelGuard(self, call);
+        let fill = |bytes: &mut _| frame::put_request(bytes, caller, request);
+        self.outbox.send(Kind::Request, call, fill);
+        let failed = |_| NoResponse::Failed("it has stopped, is paused, or is cut off".to_owned());
+        match reply.await.map_err(failed)? {
+            Reply::Whole(response) => Ok(response),
+            Reply::NotExecuted => Err(NoResponse::NotExecuted),
+            Reply::Large(response, length, mut body) => {
+                let pulled = async {
+                    let _reserved = tokio::select! {
+                        biased;
+                        failed = &mut body => return failed,
+                        reserved = memory.reserve(length as u64) => reserved,
+                    };
+                    self.outbox.signal(Kind::Pull, call);
+                    body.await.map(|it| memory.count(it))
+                };
+                let body = Box::pin(pulled).await.map_err(failed)?;
+                Ok(response.map(|_| body))
+            }
+        }
+    }
+
+    /// Enters a call into the table, unless the link has ended or is full.
+    fn begin(&self) -> Option<(u64, oneshot::Receiver<Reply>)> {
+        let (to, reply) = oneshot::channel();
+        let has_room = self.outbox.has_less_than(FULL_BYTES);
+        let mut calls = self.calls.lock();
+        if calls.has_ended || !has_room {
+            return None;
+        }
+        calls.last_number += 1;
+        let call = calls.last_number;
+        calls.open.insert(call, Awaited::Response(to));
+        Some((call, reply))
+    }
+
+    /// Renews the lease of the open calls, and detects a broken link. Must follow each successful probe.
+    pub(in crate::regional) fn ping(&self, grant: Option<RouterGrant>) {
+        let mut calls = self.calls.lock();
+        calls.probes = calls.probes.saturating_add(1);
+        if calls.pings == MAX_UNANSWERED_PINGS {
+            self.is_silent.notify_one();
+        } else if !calls.open.is_empty() || calls.probes >= IDLE_PROBES {
+            calls.pings += 1;
+            drop(calls);
+            (self.outbox).send(Kind::Ping, 0, |bytes| frame::put_grant(bytes, grant));
+        }
+    }
+}
+
+impl Calls {
+    /// Passes a frame of the node to its call. Frames of cancelled calls are dropped.
+    fn dispatch(&mut self, frame: Frame) -> io::Result<()> {
+        let reply = |awaited, reply| {
+            if let Awaited::Response(to) = awaited {
+                // An error means that the call is being cancelled.
+                let _ = to.send(reply);
+            }
+        };
+        match (frame.kind, self.open.remove(&frame.call)) {
+            (Kind::Closed, _) => {
+                self.has_ended = true;
+                for awaited in std::mem::take(&mut self.open).into_values() {
+                    reply(awaited, Reply::NotExecuted);
+                }
+                return Err(io::Error::other("the node stops"));
+            }
+            (Kind::Cancel, _) | (_, None) => {}
+            (Kind::Refused, Some(awaited)) => reply(awaited, Reply::NotExecuted),
+            (Kind::Response, Some(awaited)) => {
+                match frame::read_response(frame.content).ok_or_else(frame::malformed)? {
+                    (response, None) => reply(awaited, Reply::Whole(response)),
+                    (response, Some(length)) => {
+                        let ((to, body), arrived) = (oneshot::channel(), Vec::new());
+                        let rest = Awaited::LargeBody {
+                            to,
+                            length,
+                            arrived,
+                        };
+                        self.open.insert(frame.call, rest);
+                        reply(awaited, Reply::Large(response, length, body));
+                    }
+                }
+            }
+            (
+                Kind::Part,
+                Some(Awaited::LargeBody {
+                    to,
+                    length,
+                    mut arrived,
+                }),
+            ) => {
+                arrived.reserve_exact(length - arrived.len());
+                arrived.extend_from_slice(&frame.content);
+                if arrived.len() < length {
+                    let rest = Awaited::LargeBody {
+                        to,
+                        length,
+                        arrived,
+                    };
+                    self.open.insert(frame.call, rest);
+                } else {
+                    let _ = to.send(arrived.into());
+                }
+            }
+            _ => return Err(frame::malformed()),
+        }
+        Ok(())
+    }
+}
+
+impl Driver {
+    /// Serves the link until it fails.
+    pub(in crate::regional) async fn run(mut self) -> io::Error {
+        let Driver { link, reader } = &mut self;
+        let reading = async {
+            loop {
+                reader.fill().await?;
+                let mut calls = link.calls.lock();
+                (calls.probes, calls.pings) = (0, 0);
+                while let Some(frame) = reader.next()? {
+                    calls.dispatch(frame)?;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            failed = reading => {
+                let Err::<std::convert::Infallible, _>(error) = failed;
+                error
+            }
+            error = link.outbox.keep_writing() => error,
+            () = link.is_silent.notified() => io::Error::other("the node answers only on other connections"),
+        }
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.link.outbox.close();
+        let mut calls = self.link.calls.lock();
+        calls.has_ended = true;
+        calls.open.clear();
+    }
+}

@@ -1,0 +1,13 @@
+//! The *link* between a regional router and a node: one connection that multiplexes the small requests of all clients.
+//!
+//! With an HTTP connection for each open request, each hop costs a write, a read and a signature. On a link, concurrent
+//! requests share the system calls, and the router proves once that it has the cluster key. `frame.rs` has the format,
+//! `client.rs` the router's end, and `router_links.rs` in the root of this crate the node's end.
+//!
+//! A link has a [lease](super::leases) of its own, which only its frames renew. The router gives a request up with a frame
+//! that precedes all later grants, or else by resetting the link. So a request that arrives late never gets a valid lease.
+
+pub(super) mod client;
+pub(crate) mod frame;
+pub(crate) mod handshake;
+pub(crate) mod outbox;

@@ -1,0 +1,163 @@
+//! The sending half of a link, which joins the frames of concurrent calls into few writes (write coalescing).
+//!
+//! Calls append their frames to one buffer. The first frame wakes the task of the link, which writes all that has gathered
+//! until its turn, so a lone frame waits for no timer.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, Waker, ready};
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncWrite, WriteHalf};
+use tokio::sync::Notify;
+use zonemq_world::AnyStream;
+
+use super::frame::{self, Kind};
+
+/// The call that appends this many frames writes them itself. So the other end works on them while this one goes on with
+/// the rest of a burst.
+const FRAMES_IN_A_WRITE: usize = 16;
+/// With this many unwritten bytes, a link takes no more requests.
+pub(crate) const FULL_BYTES: usize = 4 << 20;
+/// The capacity that the buffer keeps after a burst.
+const KEPT_BYTES: usize = 256 << 10;
+
+pub(crate) struct Outbox {
+    unwritten: Mutex<Unwritten>,
+    filled: Notify,
+    drained: Notify,
+}
+
+struct Unwritten {
+    /// `None` once the link has ended.
+    stream: Option<WriteHalf<AnyStream>>,
+    bytes: Vec<u8>,
+    /// The number of frames since the last write.
+    frames: usize,
+    /// Whether the task of the link waits for the stream. A write by a call would replace its waker.
+    is_blocked: bool,
+}
+
+impl Unwritten {
+    fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.frames = 0;
+        while let Some(stream) = self.stream.as_mut().filter(|_| !self.bytes.is_empty()) {
+            match ready!(Pin::new(stream).poll_write(context, &self.bytes))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => drop(self.bytes.drain(..written)),
+            }
+        }
+        self.bytes.shrink_to(KEPT_BYTES);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Outbox {
+    pub(crate) fn new(stream: WriteHalf<AnyStream>) -> Outbox {
+        Outbox {
+            unwritten: Mutex::new(Unwritten {
+                stream: Some(stream),
+                bytes: Vec::new(),
+                frames: 0,
+                is_blocked: false,
+            }),
+            filled: Notify::new(),
+            drained: Notify::new(),
+        }
+    }
+
+    /// Sends a frame, whose content `fill` writes, unless the link has ended.
+    pub(crate) fn send(&self, kind: Kind, call: u64, fill: impl FnOnce(&mut Vec<u8>)) {
+        let mut unwritten = self.unwritten.lock();
+        if unwritten.stream.is_none() {
+            return;
+        } else if unwritten.bytes.is_empty() {
+            self.filled.notify_one();
+        }
+        frame::put(&mut unwritten.bytes, kind, call, fill);
+        unwritten.frames += 1;
+        if unwritten.frames >= FRAMES_IN_A_WRITE && !unwritten.is_blocked {
+            // The task of the link is already woken. It writes what remains, and meets any error again.
+            let _ = unwritten.poll_write(&mut Context::from_waker(Waker::noop()));
+        }
+    }
+
+    /// Sends a frame without content.
+    pub(crate) fn signal(&self, kind: Kind, call: u64) {
+        self.send(kind, call, |_| ());
+    }
+
+    pub(crate) fn has_less_than(&self, bytes: usize) -> bool {
+        self.unwritten.lock().bytes.len() < bytes
+    }
+
+    /// Waits until fewer than this many bytes are unwritten.
+    pub(crate) async fn until_less_than(&self, bytes: usize) {
+        while !self.has_less_than(bytes) {
+            let drained = pin!(self.drained.notified());
+            if !self.has_less_than(bytes) {
+                drained.await;
+            }
+        }
+    }
+
+    /// Writes the frames until that fails. The task of the link runs this.
+    pub(crate) async fn keep_writing(&self) -> io::Error {
+        loop {
+            self.filled.notified().await;
+            let written = poll_fn(|context| {
+                let mut unwritten = self.unwritten.lock();
+                let written = unwritten.poll_write(context);
+                unwritten.is_blocked = written.is_pending();
+                written
+            });
+            if let Err(error) = written.await {
+                return error;
+            }
+            self.drained.notify_waiters();
+        }
+    }
+
+    /// Drops this half of the stream with all unwritten frames, although calls may still refer to the outbox.
+    pub(crate) fn close(&self) {
+        let mut unwritten = self.unwritten.lock();
+        (unwritten.stream, unwritten.bytes) = (None, Vec::new());
+        self.drained.notify_waiters();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::frame::FrameReader;
+    use super::*;
+
+    #[tokio::test]
+    async fn frames_arrive_whole_and_in_order_through_a_stream_that_blocks() {
+        let (here, there) = tokio::io::duplex(100);
+        let outbox = Outbox::new(tokio::io::split(Box::new(here) as AnyStream).1);
+        let sending = async {
+            for call in 0..1_000_u64 {
+                outbox.send(Kind::Part, call, |it| it.extend(call.to_be_bytes()));
+                outbox.until_less_than(1_000).await;
+            }
+            std::future::pending::<()>().await;
+        };
+        let reading = async {
+            let (mut reader, mut next) = (FrameReader::new(there), 0_u64);
+            while next < 1_000 {
+                reader.fill().await.unwrap();
+                while let Some(frame) = reader.next().unwrap() {
+                    assert_eq!(frame.call, next);
+                    assert_eq!(frame.content, next.to_be_bytes()[..]);
+                    next += 1;
+                }
+            }
+        };
+        tokio::select! {
+            () = reading => {}
+            () = sending => panic!("the sender has ended"),
+            error = outbox.keep_writing() => panic!("{error}"),
+        }
+    }
+}

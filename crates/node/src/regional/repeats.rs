@@ -1,0 +1,107 @@
+//! Decides whether a regional router sends a request to another node after its node has failed, and gives all attempts one
+//! request id.
+//!
+//! The router decodes no request, so the node decides what the id covers: `routing/resumable.rs` for a receive, and
+//! `routing/repeatable.rs` for all other requests. Each open request has a session of its own, in which a Raft group keeps
+//! one reply. So the memory for replies follows the peak of open requests, however long one of them waits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::Request;
+use bytes::Bytes;
+use tokio::time::Instant;
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_world::Random;
+
+use super::caller::Identity;
+use super::operations::is_receive;
+use super::upstream::Upstream;
+use crate::leader::request_ids::{LoneTicket, Session};
+use crate::routing::repeatable::Repeatable;
+use crate::routing::resumable::Resumable;
+
+/// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
+const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
+/// Other requests are repeated this often at most, and not once they are this old.
+const MAX_REPEATS: u64 = 3;
+const LONGEST_OTHER: Duration = Duration::from_secs(10);
+
+/// The sources of request ids. Receives have their own, since a group rejects all lower ids of a session after a resumable one.
+pub(super) struct Sessions {
+    of_receives: Arc<Session>,
+    /// `None` if the router repeats only receives.
+    of_others: Option<Arc<Session>>,
+}
+
+impl Sessions {
+    pub(super) fn new(random: &impl Random, repeats: bool) -> Sessions {
+        let session = || Arc::new(Session::new(random.next_u64()));
+        Sessions {
+            of_receives: session(),
+            of_others: repeats.then(session),
+        }
+    }
+
+    /// Numbers a request of SQS or SNS. Returns `None` if it gets only one attempt.
+    pub(super) fn begin(&self, request: &Request<Bytes>) -> Option<Attempts> {
+        let is_receive = is_receive(request);
+        let session = if is_receive {
+            &self.of_receives
+        } else {
+            self.of_others.as_ref()?
+        };
+        (!is_injected(Bug::LateRequestExecuted)).then(|| Attempts {
+            ticket: session.begin_alone(),
+            is_receive,
+            began: Instant::now(),
+            failed: 0,
+            first_lease_ends: None,
+        })
+    }
+}
+
+/// The attempts of one request.
+pub(super) struct Attempts {
+    ticket: LoneTicket,
+    is_receive: bool,
+    began: Instant,
+    failed: u64,
+    /// When the lease of the first attempt is invalid. Set when that attempt fails.
+    first_lease_ends: Option<Instant>,
+}
+
+impl Attempts {
+    /// The identity of the next attempt, or `None` if this node would ignore it.
+    pub(super) fn identity_at(&self, node: &Upstream) -> Option<Identity> {
+        let id = self.ticket.id();
+        if self.is_receive {
+            return Some(Identity::Receive(Resumable {
+                id: id.to_resumable(),
+                moves: self.failed,
+                waited: self.began.elapsed(),
+            }));
+        }
+        // Rounded up, since the node gets whole milliseconds.
+        let rest = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
+        node.takes_repeats().then(|| {
+            Identity::Other(Repeatable {
+                id,
+                earlier_attempts: self.failed,
+                first_lease: self.first_lease_ends.map(rest).unwrap_or_default(),
+            })
+        })
+    }
+
+    /// Counts an attempt that has failed at this node. Returns whether another one may follow.
+    pub(super) fn go_on_after(&mut self, node: &Upstream) -> bool {
+        self.failed += 1;
+        self.first_lease_ends.get_or_insert(node.leased_until());
+        let (most, longest) = if self.is_receive {
+            (Resumable::MAX_MOVES, LONGEST_RECEIVE)
+        } else {
+            (MAX_REPEATS, LONGEST_OTHER)
+        };
+        self.failed <= most && self.began.elapsed() <= longest
+    }
+}

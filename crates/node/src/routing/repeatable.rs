@@ -1,0 +1,101 @@
+//! A request other than a receive, which the regional router repeats at another node if its node fails.
+//!
+//! A group executes a request id once, and answers it with the stored reply afterwards. But an id names one command in one
+//! group, while a request can make several commands, and another node may choose another partition. So the router's id
+//! covers only the first command of a request, and only in the *home*, the group of its queue or topic:
+//!
+//! | command | first attempt | repeat |
+//! |---|---|---|
+//! | publish; send or visibility change in the home | under the router's id | under the same id |
+//! | delete; read | under an id of the node | executed again, which does no harm |
+//! | all others | under an id of the node | fails without being executed |
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_queue::cluster::requester::Requester;
+use zonemq_queue::command::{Command, CommandError, Reply};
+use zonemq_queue::ids::RequestId;
+use zonemq_queue::spread::Spread;
+
+use super::router::{Router, Unavailable};
+
+/// The identity and history of such a request, which the regional router passes to the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Repeatable {
+    pub(crate) id: RequestId,
+    pub(crate) earlier_attempts: u64,
+    /// For a repeat: how much longer the lease of the first attempt may be valid.
+    pub(crate) first_lease: Duration,
+}
+
+impl Repeatable {
+    /// The error of a repeat that is not executed.
+    pub(crate) const REFUSAL: &str = "Another node failed during this request. The request was not acknowledged, but may \
+                                      still take effect; it may be sent again.";
+
+    /// Whether another node has had the request before.
+    pub(crate) fn is_repeat(&self) -> bool {
+        self.earlier_attempts > 0
+    }
+
+    /// The id under which the home executes this command, if it takes the router's.
+    pub(crate) fn id_for(&self, command: &Command) -> Option<RequestId> {
+        let takes_id = matches!(
+            command,
+            Command::SendMessages { .. }
+                | Command::Publish { .. }
+                | Command::ChangeMessageVisibilities { .. }
+        );
+        takes_id.then_some(self.id)
+    }
+}
+
+impl Router {
+    /// Executes the command of a request that another node may have executed.
+    pub(crate) async fn execute_repeat(
+        &self,
+        command: &Command,
+        requester: Option<&Requester>,
+        repeat: &Repeatable,
+    ) -> Result<Reply, Unavailable> {
+        if !command.changes_state() || matches!(command, Command::DeleteMessages { .. }) {
+            return self.execute_borrowed(command, requester).await;
+        }
+        let refusal = || Unavailable::because(Repeatable::REFUSAL);
+        let id = repeat.id_for(command).ok_or_else(refusal)?;
+        let first_lease_ends = Instant::now() + repeat.first_lease;
+        if !self.groups.is_sharded() {
+            // The first node may have known of queue groups that this one has yet to hear of.
+            self.until_current(self.groups.of_cluster()).await?;
+        }
+        let directory = self.groups.directory();
+        let home = self.home_in(directory, command);
+        if directory.is_in_force() {
+            if self.names_partitions(command) {
+                return Err(refusal());
+            }
+            if let Command::SendMessages { queue, .. } = command
+                && !is_injected(Bug::RepeatSkipsTheHome)
+            {
+                // The first attempt can choose a partition while it has a lease. If the queue is not spread after that,
+                // it has gone to the home or nowhere. Only the home knows that for certain.
+                sleep_until(first_lease_ends).await;
+                if self.knows_as_spread(home, queue).await? {
+                    return Err(refusal());
+                }
+            }
+            if self.may_overtake(command) {
+                self.await_channels(command).await?;
+            }
+        }
+        let id = Some(id).filter(|_| !is_injected(Bug::RepeatedUnderANewId));
+        let requester = requester.filter(|by| by.verified.is_some());
+        let reply = self.execute_under(id, home, command, requester).await?;
+        if Spread::told_by(&reply).is_some() || reply == Err(CommandError::NeedsDirectory) {
+            return Err(refusal());
+        }
+        Ok(reply)
+    }
+}
