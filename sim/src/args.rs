@@ -278,6 +278,8 @@ pub(crate) enum GroupCheck {
     ResumedReceives,
     /// Such a receive from a spread queue takes no messages that its response leaves out
     ResumedInPartitions,
+    /// A request that the regional router repeats takes effect once, also while its queue is being spread
+    Repeats,
     /// The regional router sends nothing to a restored copy of its cluster
     OtherCluster,
     /// A spread queue fills all nodes alike through one address

@@ -21,10 +21,10 @@ ROOT = HERE.parents[1]
 class Applications:
     """The same application in Python and in Node.js."""
 
-    def __init__(self, endpoint):
+    def __init__(self, endpoint, kind="application"):
         self._running = {
             name: subprocess.Popen(
-                [*WITH_ME, program, HERE / f"application.{name}", endpoint, name],
+                [*WITH_ME, program, HERE / f"{kind}.{name}", endpoint, name],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
@@ -42,9 +42,15 @@ class Applications:
             for _ in range(20):
                 assert running.stdout.buffer.raw.readline() == b"sent\n"
 
+    def results(self):
+        """Ends the applications, and returns the result of each."""
+        return {
+            name: json.loads(running.communicate()[0].splitlines()[-1])
+            for name, running in self._running.items()
+        }
+
     def assert_that_nothing_failed(self, longest_pause):
-        for name, running in self._running.items():
-            result = json.loads(running.communicate()[0].splitlines()[-1])
+        for name, result in self.results().items():
             print(f"{name}: longest pause {result['pause']:.2f} s")
             assert (result["failures"], result["lost"]) == ([], []), name
             if "ZONEMQ_TIME_LIMITS" in os.environ:
@@ -70,6 +76,20 @@ def test_no_call_fails_at_the_regional_address_and_no_message_is_lost(up, option
     applications = Applications(cluster.regional)
     lose_each_zone(cluster, fault, applications)
     applications.assert_that_nothing_failed(longest_pause=1.5)
+
+
+@pytest.mark.parametrize("fault", ["kill", "pause", "isolate"])
+def test_no_call_of_a_busy_client_fails_and_no_message_is_stored_twice(up, fault):
+    cluster = up()
+    applications = Applications(cluster.regional, "crowd")
+    for _ in range(10):
+        applications.until_they_work()
+    cluster.run("fault", fault, "leader", "--no-watch")
+    for _ in range(20):
+        applications.until_they_work()
+    cluster.run("fault", "heal")
+    clean = {"failures": [], "lost": [], "doubled": []}
+    assert applications.results() == {"py": clean, "js": clean}
 
 
 @pytest.fixture

@@ -31,6 +31,8 @@ const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
 const SMALL_RECEIVE_BYTES: RangeInclusive<usize> = 100..=2_000;
 /// From one entry to a few.
 const SMALL_STEP_BYTES: RangeInclusive<usize> = 1..=2_000;
+/// From less than the headers of a request to more than most responses.
+const SMALL_FRAME_BYTES: RangeInclusive<usize> = 1..=1_200;
 /// Almost all messages are packed.
 const OPEN_MESSAGES: RangeInclusive<usize> = 0..=3;
 /// The smallest segment size in the scenarios.
@@ -57,6 +59,12 @@ pub(crate) fn set(
     // Simulated queues are short, and would never pack a message. Clients cannot notice this limit.
     let open = SimRandom::new(seed, "open messages").draw(|rng| rng.random_range(OPEN_MESSAGES));
     limits.insert(Limit::OpenMessages, open);
+    // The regional router uses its link for all requests, for the shorter ones, or for none.
+    let in_a_frame = SimRandom::new(seed, "frames").draw(|rng| {
+        let is_small = rng.random_bool(0.6);
+        is_small.then(|| rng.random_range(SMALL_FRAME_BYTES))
+    });
+    limits.extend(in_a_frame.map(|most| (Limit::BytesInAFrame, most)));
     let is_first = zonemq_bug_injection::make_small(limits);
     assert!(is_first, "a process runs one simulation");
     words

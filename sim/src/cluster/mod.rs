@@ -86,7 +86,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Nodes,
     pub(crate) router: Option<router::Router>,
     pub(crate) addresses: AddressBook,
-    seed: u64,
+    pub(crate) seed: u64,
     pub(crate) layout: Layout,
 }
 

@@ -89,6 +89,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::BadLink => bad_link::check(args.seed)?,
         GroupCheck::ResumedReceives => regional::check_resumed_receives(args.seed)?,
         GroupCheck::ResumedInPartitions => regional::check_resumed_in_partitions(args.seed)?,
+        GroupCheck::Repeats => regional::check_repeats(args.seed)?,
         GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
         GroupCheck::Balance => regional::check_balance(args.seed)?,
         GroupCheck::SlowTransfer => slow_transfer::check(args.seed)?,

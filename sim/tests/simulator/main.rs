@@ -151,12 +151,19 @@ fn scripted_checks_of_groups_pass() {
         "slow-transfer",
         "slow-zone",
         "bad-link",
-        "resumed-receives",
         "resumed-in-partitions",
         "other-cluster",
         "balance",
     ] {
         simulate(0, &["groups", check]);
+    }
+}
+
+#[test]
+fn request_that_outlasts_its_node_takes_effect_once_on_http_and_on_a_link() {
+    for check in ["repeats", "resumed-receives"] {
+        // The router uses its link with even seeds.
+        simulate(0, &["groups", check, "--seeds", "1..3"]);
     }
 }
 

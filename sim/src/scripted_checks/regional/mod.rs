@@ -1,5 +1,7 @@
 //! Checks with clients at the regional address.
 
+mod repeats;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -8,6 +10,7 @@ use rand::Rng;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use zonemq_admin::requests::KeyChange;
+use zonemq_bug_injection::{Limit, make_small};
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
@@ -19,6 +22,8 @@ use super::operator::{Operator, Pending, Request, arn, sqs};
 use crate::cluster::{Copy, HostIndex, Source};
 use crate::script::Scripted;
 use crate::world::SimRandom;
+
+pub(super) use repeats::check_repeats;
 
 const SECOND: Duration = Duration::from_secs(1);
 const QUEUE: &str = "q";
@@ -113,6 +118,10 @@ pub(super) fn check_balance(seed: u64) -> anyhow::Result<Vec<String>> {
 
 impl Region {
     fn start(mut operator: Operator, stranger: Option<SocketAddr>) -> anyhow::Result<Region> {
+        if operator.cluster.seed % 2 == 1 {
+            // No request fits into a frame, so the router uses HTTP. Later clusters of this run find the limit set.
+            make_small([(Limit::BytesInAFrame, 1)].into());
+        }
         operator.create_queue(QUEUE, &json!({}))?;
         let nodes = operator
             .cluster
@@ -207,7 +216,7 @@ impl Region {
         let id = KEY.to_owned();
         change_key(&mut self.operator, &KeyChange::Delete { id })?;
         let response = self.operator.finish(receiver)?;
-        let is_undecided = |it: &anyhow::Error| it.to_string().contains("may have taken");
+        let is_undecided = |it: &anyhow::Error| it.to_string().contains("may have taken effect");
         ensure!(
             response.as_ref().is_err_and(is_undecided),
             "the receiver got {response:?}"
