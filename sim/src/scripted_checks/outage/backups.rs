@@ -37,6 +37,13 @@ pub(in crate::scripted_checks) fn check_backups(seed: u64) -> anyhow::Result<Vec
     let outage = Outage::begin(seed, random, 1 + u8::from(is_large), queue_groups)?;
     Ok(outage.judge(|outage| {
         let task = MoveTask::prepare(&mut outage.operator)?;
+        if let Some(task) = &task {
+            // At first, one node leads all groups, and would capture them at the same moment.
+            let has_moved = |it: &Operator| task.bystander(it).is_some();
+            outage
+                .operator
+                .wait_for("the leaders move apart", has_moved)?;
+        }
         outage.work_for(Duration::from_secs(1), true)?;
         if is_large && outage.random.draw(|rng| rng.random_bool(0.3)) {
             outage.operator.add_node(ZONES[0])?;
@@ -96,6 +103,11 @@ impl Outage {
             let far = sender
                 .filter(|_| self.random.draw(|rng| rng.random_bool(0.7)))
                 .unwrap_or(far);
+            // The hardest case: the messages keep moving while the backup waits for the capture of their sender.
+            let hardest = task
+                .filter(|_| attempt == 0 && self.random.draw(|rng| rng.random_bool(0.5)))
+                .and_then(|task| task.bystander(&self.operator).zip(sender));
+            let (node, far) = hardest.unwrap_or((node, far));
             task.inspect(|task| task.start(&self.operator));
             let is_faulty = attempt < FAULTY_ATTEMPTS;
             // The leader there captures its state later than the others.
@@ -117,7 +129,8 @@ impl Outage {
                 self.name(far)
             ));
             let mut pending = self.operator.begin(node, Request::Backup(to));
-            if is_faulty && node != far && self.random.draw(|rng| rng.random_bool(0.6)) {
+            let may_stall = is_faulty && node != far;
+            if hardest.is_some() || (may_stall && self.random.draw(|rng| rng.random_bool(0.6))) {
                 self.stall_link(node, far)?;
             }
             self.send_for(1_500)?;

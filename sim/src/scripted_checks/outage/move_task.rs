@@ -11,6 +11,7 @@ const PER_SECOND: usize = 40;
 
 pub(super) struct MoveTask {
     group: GroupId,
+    target_group: GroupId,
     source: String,
     target: String,
 }
@@ -38,6 +39,7 @@ impl MoveTask {
         }
         Ok(Some(MoveTask {
             group,
+            target_group: other,
             source,
             target,
         }))
@@ -46,6 +48,16 @@ impl MoveTask {
     /// The node that sends the messages.
     pub(super) fn leader(&self, operator: &Operator) -> Option<HostIndex> {
         operator.cluster.leader_of(self.group)
+    }
+
+    /// A node that neither sends nor takes the messages, if they travel between two others.
+    pub(super) fn bystander(&self, operator: &Operator) -> Option<HostIndex> {
+        let (from, to) = (
+            self.leader(operator)?,
+            operator.cluster.leader_of(self.target_group)?,
+        );
+        let mut others = operator.cluster.others(from).into_iter();
+        others.find(|it| *it != to).filter(|_| from != to)
     }
 
     /// Starts the task, unless it runs.
