@@ -1,4 +1,4 @@
-"""Keeps 200 calls of one boto3 client open, with its default retries, until the standard input ends.
+"""Keeps 200 calls of one boto3 client open, with default retries, until its input ends.
 
 Prints a line for each acknowledged send, and then JSON. `crowd.js` does the same.
 """

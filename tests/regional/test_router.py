@@ -1,10 +1,14 @@
-"""The router beside another cluster, a full node, and lost responses."""
+"""The router beside another cluster, a full node, lost responses, and difficult clients."""
 
 import concurrent.futures
 import contextlib
 import http.client
 import json
 import os
+import pathlib
+import re
+import resource
+import select
 import signal
 import socket
 import subprocess
@@ -28,6 +32,13 @@ def begin(endpoint, action, timeout=60, **parameters):
 def status_of(connection):
     with contextlib.closing(connection):
         return connection.getresponse().status
+
+
+def until_receivers_wait(node, count):
+    deadline = time.monotonic() + 19
+    while b"waiting_receivers %d\n" % count not in urlopen(f"{node['endpoint']}/metrics").read():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
 
 
 def free_address():
@@ -112,10 +123,51 @@ def test_a_node_that_stops_without_a_reply_of_the_leader_does_not_call_a_receive
     leader = cluster.leader()
     node = next(it for it in cluster.nodes if it != leader)
     receive = begin(node["endpoint"], "ReceiveMessage", QueueUrl=queue, WaitTimeSeconds=20)
-    deadline = time.monotonic() + 20
-    while b"waiting_receivers 1" not in urlopen(f"{leader['endpoint']}/metrics").read():
-        assert time.monotonic() < deadline
+    until_receivers_wait(leader, 1)
     pid = json.load(urlopen(f"{node['endpoint']}/admin/status"))["pid"]
     cluster.run("fault", "isolate", f"n{node['id']}")
     os.kill(pid, signal.SIGTERM)
     assert status_of(receive) == 503
+
+
+def test_5000_receivers_that_hang_up_at_once_take_no_message_and_cause_no_election(up):
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    cluster = up()
+    sqs, leader = client(cluster.regional), cluster.leader()
+    queue = sqs.create_queue(QueueName="q")["QueueUrl"]
+    polls = [
+        begin(cluster.regional, "ReceiveMessage", QueueUrl=queue, WaitTimeSeconds=20)
+        for _ in range(5_000)
+    ]
+    until_receivers_wait(leader, len(polls))
+    for poll in polls:
+        poll.close()
+    assert status_of(begin(cluster.regional, "ListQueues")) == 200
+    until_receivers_wait(leader, 0)
+    sqs.send_message(QueueUrl=queue, MessageBody="m")
+    assert len(sqs.receive_message(QueueUrl=queue)["Messages"]) == 1
+    assert cluster.leader() == leader
+
+
+def test_large_responses_that_nobody_reads_fill_no_memory_and_stop_no_small_call(up):
+    cluster = up()
+    sqs = client(cluster.regional)
+    large, small = (sqs.create_queue(QueueName=it)["QueueUrl"] for it in ("large", "small"))
+    for _ in range(10):
+        sqs.send_message(QueueUrl=large, MessageBody="x" * 1_000_000)
+    receive = {"QueueUrl": large, "MaxNumberOfMessages": 10, "VisibilityTimeout": 0}
+    unread = [begin(cluster.regional, "ReceiveMessage", **receive) for _ in range(50)]
+    # The router disconnects stalled clients when others need their memory, so all get their turn.
+    waiting = [it.sock for it in unread]
+    while waiting:
+        assert (
+            status_of(begin(cluster.regional, "SendMessage", QueueUrl=small, MessageBody="m"))
+            == 200
+        )
+        answered, _, _ = select.select(waiting, [], [], 0.05)
+        waiting = [it for it in waiting if it not in answered]
+    pid = (cluster.data / "router.pid").read_text().strip()
+    peak = re.search(r"VmHWM:\s+(\d+) kB", pathlib.Path(f"/proc/{pid}/status").read_text())
+    # Half of what the responses have together.
+    assert int(peak[1]) < 250_000

@@ -18,7 +18,7 @@ use zonemq_sqs::{Denial, transport};
 use zonemq_world::{AnyWorld, World};
 
 use super::attempt::{Content, Nodes};
-use super::caller::Caller;
+use super::caller::{Caller, Identity};
 use super::link::client::NoResponse;
 use super::link::frame;
 use super::operations::{is_for_queues_or_topics, is_send};
@@ -156,10 +156,9 @@ impl Forwarder {
                          effect; it may be sent again."
                     )
                 }
-                // A status 4xx promises that the request has had no effect, which an earlier attempt may have had.
                 Ok(response)
                     if failure.is_some()
-                        && response.status().is_client_error()
+                        && may_deny_effect(response.status(), identity)
                         && !is_injected(Bug::RefusalOfRepeatPassedOn) =>
                 {
                     return Err(format!(
@@ -186,6 +185,15 @@ impl Forwarder {
             failure = Some(why);
             Box::pin(sleep(REPEAT_PAUSE)).await;
         }
+    }
+}
+
+/// Whether the response to a later attempt may say that the request has had no effect, which an earlier attempt may have had.
+/// A status 4xx promises that, and the text of some 503 says it. Only the node that resumes a receive knows of its past.
+fn may_deny_effect(status: StatusCode, identity: Option<Identity>) -> bool {
+    match identity {
+        Some(Identity::Receive(_)) => status.is_client_error(),
+        _ => !status.is_success(),
     }
 }
 

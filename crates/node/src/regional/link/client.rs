@@ -255,3 +255,62 @@ impl Drop for Driver {
         calls.open.clear();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+    use std::pin::pin;
+
+    use futures_util::FutureExt;
+    use tokio::io::{AsyncWriteExt, DuplexStream};
+    use zonemq_keys::ClusterKey;
+    use zonemq_queue::cluster::requester::Transport;
+
+    use super::*;
+
+    /// A link, and the node's end of its connection.
+    async fn open() -> (Arc<Link>, Driver, DuplexStream) {
+        let keys = [RouterKey::new(&ClusterKey::new([1; 32]))];
+        let (router, mut node) = tokio::io::duplex(1 << 16);
+        let opening = Link::open(Box::new(router), &keys[0]);
+        let (opened, _) = tokio::join!(opening, handshake::verify(&mut node, &keys, 7));
+        let (link, driver) = opened.unwrap();
+        (link, driver, node)
+    }
+
+    async fn call(link: &Link) -> Result<Response<Bytes>, NoResponse> {
+        let caller = Caller {
+            address: SocketAddr::from(([127, 0, 0, 1], 1)),
+            transport: Transport::Plain,
+            port: 2,
+            grant: None,
+            identity: None,
+        };
+        let (request, memory) = (Request::new(Bytes::new()), BodyMemory::new(0));
+        link.exchange(&request, &caller, &memory).await
+    }
+
+    #[tokio::test]
+    async fn calls_fail_if_the_node_answers_probes_but_no_pings() {
+        let (link, driver, _silent) = open().await;
+        let (mut call, mut driver) = (pin!(call(&link)), pin!(driver.run()));
+        for _ in 0..=MAX_UNANSWERED_PINGS {
+            assert!(call.as_mut().now_or_never().is_none());
+            assert!(driver.as_mut().now_or_never().is_none());
+            link.ping(None);
+        }
+        assert!(driver.now_or_never().is_some());
+        assert!(matches!(call.await, Err(NoResponse::Failed(_))));
+    }
+
+    #[tokio::test]
+    async fn calls_that_a_stopping_node_has_not_answered_count_as_not_executed() {
+        let (link, driver, mut node) = open().await;
+        let mut bytes = Vec::new();
+        frame::put(&mut bytes, Kind::Closed, 0, |_| ());
+        node.write_all(&bytes).await.unwrap();
+        let (open, _) = tokio::join!(biased; call(&link), driver.run());
+        assert!(matches!(open, Err(NoResponse::NotExecuted)));
+        assert!(matches!(call(&link).await, Err(NoResponse::NotExecuted)));
+    }
+}
