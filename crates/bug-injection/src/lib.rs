@@ -83,6 +83,8 @@ bugs! {
     RepeatSkipsTheHome = "repeat-skips-the-home",
     /// The regional router passes on a status 4xx of a repeat, although the first attempt has stored the message.
     RefusalOfRepeatPassedOn = "refusal-of-repeat-passed-on",
+    /// A leader answers reads such as ListQueues from its own state, without confirming that it still leads.
+    ReadNotConfirmed = "read-not-confirmed",
     /// The regional router uses any node that has the cluster key, even one of a restored copy.
     RouterMixesClusters = "router-mixes-clusters",
     /// Sends to a spread queue prefer the nearest partitions, however full their nodes are.

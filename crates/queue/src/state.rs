@@ -12,6 +12,7 @@ pub mod hash;
 pub mod inspect;
 mod memory;
 mod queries;
+mod reads;
 pub(crate) mod sessions;
 pub(crate) mod skipped_time;
 pub mod snapshot;
@@ -245,6 +246,13 @@ impl State {
         match command {
             _ if self.is_misdirected(command) => Err(CommandError::NeedsDirectory),
             _ if self.lacks_room_for_copies(command) => Err(CommandError::ChannelFull),
+            Command::GetQueueUrl { .. }
+            | Command::ListQueues { .. }
+            | Command::ListQueueTags { .. }
+            | Command::ListDeadLetterSourceQueues { .. }
+            | Command::ListMessageMoveTasks { .. } => {
+                self.query(command).expect("`query` has each of these")
+            }
             Command::CreateQueue {
                 queue,
                 attributes,
@@ -252,17 +260,10 @@ impl State {
                 cooldown,
             } => self.create_queue(queue, attributes, tags, *cooldown),
             Command::DeleteQueue { queue } => self.delete_queue(queue, context),
-            Command::GetQueueUrl { queue } => self.catalog.find(queue).map(|_| Outcome::Exists),
-            Command::ListQueues {
-                account,
-                region,
-                prefix,
-                after,
-                limit,
-            } => Ok(self
-                .catalog
-                .list(account, region, prefix, after.as_deref(), *limit)),
-            Command::GetQueueAttributes { queue } => self.describe_queue(queue, context),
+            Command::GetQueueAttributes { queue } => {
+                self.maintained_partition(queue, context)?;
+                self.describe_queue(queue)
+            }
             Command::SetQueueAttributes { queue, changes } => {
                 self.set_attributes(queue, changes, context)
             }
@@ -295,9 +296,6 @@ impl State {
                 self.catalog.find_mut(queue)?.untag(keys);
                 Ok(Outcome::Done)
             }
-            Command::ListQueueTags { queue } => {
-                Ok(Outcome::Tags(self.catalog.find(queue)?.tags.clone()))
-            }
             Command::AddPermission {
                 queue,
                 label,
@@ -310,17 +308,11 @@ impl State {
                 self.note_policy_change(queue);
                 self.update_partition_attributes(queue)
             }
-            Command::ListDeadLetterSourceQueues {
-                queue,
-                after,
-                limit,
-            } => self.list_dead_letter_sources(queue, after.as_deref(), *limit),
             Command::StartMessageMoveTask {
                 source,
                 destination,
                 max_per_second,
             } => self.start_move_task(source, destination.as_deref(), *max_per_second, context),
-            Command::ListMessageMoveTasks { source, limit } => self.list_move_tasks(source, *limit),
             Command::CancelMessageMoveTask { source, task } => self.cancel_move_task(source, *task),
             Command::MoveMessages { source, task } => self.move_messages(source, *task, context),
             Command::RegisterNode { node, build } => {

@@ -1,12 +1,12 @@
-//! A leader says that a queue is empty without waiting for the disks of its followers, but only while it leads. The
-//! replies to an append are held back until another node leads and has acknowledged a send. When they arrive, the old
+//! A leader answers reads and empty receives without waiting for the disks of its followers, but only while it leads.
+//! The replies to an append are held back until another node leads and has acknowledged a send. When they arrive, the old
 //! leader must not take them for proof that it leads.
 
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use rand::Rng;
-use serde_json::json;
+use serde_json::{Value, json};
 use zonemq_faults::{LinkRule, Passage};
 
 use super::operator::{Operator, sqs};
@@ -34,6 +34,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     };
 
     let receive = || sqs("ReceiveMessage", "empty", json!({"WaitTimeSeconds": 0}));
+    let count = || {
+        let input = json!({"AttributeNames": ["ApproximateNumberOfMessages"]});
+        sqs("GetQueueAttributes", "empty", input)
+    };
+    let is_stale = |it: &Value| it["Attributes"]["ApproximateNumberOfMessages"] != "1";
     let busy_send = || sqs("SendMessage", "busy", json!({"MessageBody": "m"}));
 
     operator.set_sync_delay(&followers, SLOW_SYNC);
@@ -41,10 +46,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.pass(SLOW_SYNC / 3)?;
     let began = operator.now();
     operator.ask(old, receive())??;
+    operator.ask(old, count())??;
     let took = operator.now().saturating_sub(began);
     ensure!(
         took < SLOW_SYNC / 20,
-        "beside a slow send, an empty receive took {took:?}"
+        "beside a slow send, an empty receive and a read took {took:?}"
     );
     operator.set_sync_delay(&followers, Duration::ZERO);
     operator.finish(sending)??;
@@ -58,13 +64,23 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.set_links(&[old], LinkRule::passing(Passage::Held));
     operator.contact = followers[0];
     operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
+    let (at_old, at_other) = (
+        operator.begin(old, count()),
+        operator.begin(followers[1], count()),
+    );
     for follower in &followers {
         set_replies(&operator, *follower, Passage::Open);
         operator.pass(pause())?;
     }
 
     let response = operator.ask(old, receive())?;
+    let counts = [operator.finish(at_old)?, Ok(operator.finish(at_other)??)];
     let mut violations = operator.invariants.take_violations();
+    if counts.iter().flatten().any(is_stale) {
+        violations.push(format!(
+            "stale read: after an acknowledged send, the counts are {counts:?}"
+        ));
+    }
     if response.is_ok_and(|it| !it["Messages"][0].is_object()) {
         violations.push(
             "stale read: a deposed leader says that a queue with a message is empty".to_owned(),

@@ -16,6 +16,7 @@ mod partitions;
 pub(crate) mod protocol;
 mod publishing;
 pub(crate) mod queue_group;
+mod reads;
 mod receives;
 pub(crate) mod request_ids;
 pub(crate) mod send_load;

@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
 use zonemq_queue::channels::GroupCommand;
-use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Event, Outcome, Reply, Request};
@@ -398,29 +397,18 @@ impl LeaderService {
             Command::DeleteMessages { .. } if request.id.is_resumable() => {
                 Box::pin(self.fence(request)).await
             }
+            command if !command.changes_state() => {
+                Box::pin(self.read(request)).await.map(LeaderReply::Done)
+            }
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
-                if request.command.topic().is_some() && request.command.changes_state() {
+                if request.command.topic().is_some() {
                     Box::pin(self.filters.admit_change()).await;
                 }
                 let queue = request.command.queue().cloned();
                 let reply = self.group.propose(request).await?;
                 Box::pin(self.spread_if_all_are(queue)).await?;
                 Ok(LeaderReply::Done(reply))
-            }
-            Command::AccessKey(command) if let AccessKeyCommand::Get { id } = &**command => {
-                // Without a log entry, since anybody may send unknown keys.
-                self.confirm_leadership().await?;
-                let key = self
-                    .group
-                    .read(|state| state.access_keys().get(id).cloned());
-                let key = key.ok_or(AccessKeyError::DoesNotExist);
-                let found = key.map(|key| Outcome::AccessKey(Box::new(key)));
-                Ok(LeaderReply::Done(found.map_err(CommandError::from)))
-            }
-            Command::GetQueueAttributes { .. } => {
-                let reply = self.group.propose(request).await?;
-                Ok(LeaderReply::Done(self.encryption.decrypt_reply(reply)))
             }
             command if command.is_copied() => Box::pin(self.change_queue(request))
                 .await

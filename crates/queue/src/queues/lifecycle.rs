@@ -44,12 +44,7 @@ impl State {
         Ok(Outcome::Exists)
     }
 
-    pub(crate) fn describe_queue(
-        &mut self,
-        key: &QueueKey,
-        context: &mut Context<'_>,
-    ) -> Reply<ContentLocation> {
-        self.maintained_partition(key, context)?;
+    pub(crate) fn describe_queue(&self, key: &QueueKey) -> Reply<ContentLocation> {
         let description = describe(self.catalog.find(key)?, self.partitions.find(key)?);
         Ok(Outcome::Described(Box::new(description)))
     }

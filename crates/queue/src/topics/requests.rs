@@ -23,7 +23,6 @@ impl State {
         command: &TopicCommand,
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let wrap = |outcome| Outcome::Topic(Box::new(outcome));
         let done = |()| Outcome::Done;
         let topics = &mut self.topics;
         let outcome = match command {
@@ -36,13 +35,13 @@ impl State {
                 created.map(|()| Outcome::Exists)
             }
             TopicCommand::Delete { topic } => return self.delete_topic(topic, context),
-            TopicCommand::List {
-                account,
-                region,
-                after,
-                limit,
-            } => Ok(wrap(topics.list(account, region, after.as_deref(), *limit))),
-            TopicCommand::Describe { topic } => topics.describe(topic).map(wrap),
+            TopicCommand::List { .. }
+            | TopicCommand::Describe { .. }
+            | TopicCommand::ListSubscriptions { .. }
+            | TopicCommand::DescribeSubscription { .. }
+            | TopicCommand::ListTags { .. } => {
+                self.query_topics(command).expect("it has each of these")
+            }
             TopicCommand::Subscribe {
                 topic,
                 queue,
@@ -77,18 +76,6 @@ impl State {
                 topic,
                 subscription,
             } => return self.unsubscribe(topic, *subscription, context),
-            TopicCommand::ListSubscriptions { of, after, limit } => {
-                let page = topics.list_subscriptions(of, after.as_ref(), *limit);
-                page.map(wrap)
-            }
-            TopicCommand::DescribeSubscription {
-                topic,
-                subscription,
-            } => {
-                let subscriber = topics.subscriber(topic, *subscription);
-                let subscriber = subscriber.ok_or(TopicError::SubscriptionDoesNotExist);
-                subscriber.map(|it| wrap(TopicOutcome::Subscription(Box::new(it))))
-            }
             TopicCommand::SetSubscription {
                 topic,
                 subscription,
@@ -99,10 +86,6 @@ impl State {
             }
             TopicCommand::Tag { topic, tags } => topics.tag(topic, tags).map(done),
             TopicCommand::Untag { topic, keys } => topics.untag(topic, keys).map(done),
-            TopicCommand::ListTags { topic } => {
-                let topic = topics.find(topic);
-                topic.map(|topic| Outcome::Tags(topic.tags.clone()))
-            }
             TopicCommand::AddPermission {
                 topic,
                 label,
@@ -121,6 +104,40 @@ impl State {
             }
         };
         Ok(outcome?)
+    }
+
+    /// The result of a command that only reads. `None` for all others.
+    pub(crate) fn query_topics(
+        &self,
+        command: &TopicCommand,
+    ) -> Option<Result<Outcome<ContentLocation>, TopicError>> {
+        let (topics, wrap) = (&self.topics, |outcome| Outcome::Topic(Box::new(outcome)));
+        Some(match command {
+            TopicCommand::List {
+                account,
+                region,
+                after,
+                limit,
+            } => Ok(wrap(topics.list(account, region, after.as_deref(), *limit))),
+            TopicCommand::Describe { topic } => topics.describe(topic).map(wrap),
+            TopicCommand::ListSubscriptions { of, after, limit } => {
+                let page = topics.list_subscriptions(of, after.as_ref(), *limit);
+                page.map(wrap)
+            }
+            TopicCommand::DescribeSubscription {
+                topic,
+                subscription,
+            } => {
+                let subscriber = topics.subscriber(topic, *subscription);
+                let subscriber = subscriber.ok_or(TopicError::SubscriptionDoesNotExist);
+                subscriber.map(|it| wrap(TopicOutcome::Subscription(Box::new(it))))
+            }
+            TopicCommand::ListTags { topic } => {
+                let topic = topics.find(topic);
+                topic.map(|topic| Outcome::Tags(topic.tags.clone()))
+            }
+            _ => return None,
+        })
     }
 
     fn add_topic_permission(

@@ -273,7 +273,8 @@ impl Region {
         let all: Vec<HostIndex> = self.operator.cluster.indexes().collect();
         // After a slow commit, a request waits for the entry in flight.
         self.operator.set_sync_delay(&all, SECOND / 3);
-        self.operator.sqs("GetQueueAttributes", QUEUE, json!({}))?;
+        let tags = || json!({"Tags": {"any": "entry"}});
+        self.operator.sqs("TagQueue", QUEUE, tags())?;
         let receiver = self.wait(2)?;
         let mut begin = |action, input, sync_delay| {
             self.operator.set_sync_delay(&all, sync_delay);
@@ -281,7 +282,7 @@ impl Region {
             let pending = self.operator.begin(self.operator.contact, request);
             self.operator.pass(SECOND / 20).map(|()| pending)
         };
-        let _ahead = begin("GetQueueAttributes", json!({}), SECOND * 3 / 2)?;
+        let _ahead = begin("TagQueue", tags(), SECOND * 3 / 2)?;
         let send = begin("SendMessage", json!({"MessageBody": "slow"}), SECOND / 3)?;
         self.set_link(node, Passage::Held, Passage::Held);
         self.operator.finish(send)??;
