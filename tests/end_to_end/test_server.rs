@@ -47,6 +47,31 @@ async fn test_server_recreates_deleted_queues_at_once_and_is_empty_after_a_reset
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn reads_write_no_log_entry_and_the_deletions_of_a_reset_share_entries() {
+    const QUEUES: u64 = 200;
+    let (_server, api) = start();
+    let entries = async || {
+        let status = api.get("/admin/status").await.value();
+        status["applied_index"].as_u64().expect("an index")
+    };
+    let of_queue = |it| json!({ "QueueName": format!("q{it}"), "QueueUrl": format!("q{it}") });
+    for queue in 0..QUEUES {
+        api.call("CreateQueue", &of_queue(queue)).await.ok();
+    }
+    let before = entries().await;
+    for queue in 0..QUEUES {
+        for read in ["GetQueueUrl", "GetQueueAttributes", "ListQueueTags"] {
+            api.call(read, &of_queue(queue)).await.ok();
+        }
+        api.sns("ListTopics", &[]).await.ok();
+    }
+    assert_eq!(api.page(Method::POST, "/admin/reset").await.0, 200);
+    // The node writes a few entries of its own.
+    let written = entries().await - before;
+    assert!(written < QUEUES / 4, "{written} entries");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rust_test_server_advances_its_clock_and_stops_when_dropped() {
     let (server, api) = start();
     let later = json!({ "QueueName": "later" });

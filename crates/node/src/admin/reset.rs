@@ -14,6 +14,7 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 
+use crate::api::bulk::run_all;
 use crate::api::context::ApiContext;
 use crate::api::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use crate::api::queue_file;
@@ -123,7 +124,7 @@ async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(
 }
 
 async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
-    let execute = async |command| {
+    let execute = |command| async move {
         let reply = node.router.execute(command, None).await;
         reply
             .map(drop)
@@ -139,11 +140,9 @@ async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
         topics.extend(its_topics);
     }
     let count = (queues.len(), topics.len());
-    for topic in topics {
-        execute(Command::Topic(Box::new(TopicCommand::Delete { topic }))).await?;
-    }
-    for queue in queues {
-        execute(Command::DeleteQueue { queue }).await?;
-    }
+    let of_topic = |topic| execute(Command::Topic(Box::new(TopicCommand::Delete { topic })));
+    run_all(topics.into_iter().map(of_topic).collect()).await?;
+    let of_queue = |queue| execute(Command::DeleteQueue { queue });
+    run_all(queues.into_iter().map(of_queue).collect()).await?;
     Ok(count)
 }

@@ -1,6 +1,7 @@
 //! The handler of SQS and SNS requests.
 
 mod arn_lookup;
+pub(crate) mod bulk;
 pub(crate) mod chaos;
 pub(crate) mod context;
 pub(crate) mod execution;

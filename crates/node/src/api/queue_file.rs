@@ -18,6 +18,7 @@ use zonemq_sns::HasOtherAttributes;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
 
+use super::bulk::run_all;
 use super::context::ApiContext;
 use super::execution;
 use super::service_call::{self, Call};
@@ -69,34 +70,35 @@ pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
         return Ok(());
     };
     let of_queue = |name: &str, refusal: Refusal| refusal.of(format!("queue {name}"));
-    let mut existing = BTreeMap::new();
-    for (name, queue) in &file.queues {
-        if let Some(stored) = attributes_of(node, name)
-            .await
-            .map_err(|it| of_queue(name, it))?
-        {
-            check_retention(name, &stored, &queue.attributes)?;
-            existing.insert(name, stored);
-        }
-    }
-    for (name, queue) in &file.queues {
-        let queue = &mut queue.clone();
-        queue.attributes.remove(REDRIVE);
-        let done = match existing.get(name) {
-            Some(stored) => update_queue(node, name, queue, stored).await,
-            None => create_queue(node, name, queue).await,
-        };
-        done.map_err(|it| of_queue(name, it))?;
-    }
-    // Redrive policies are set last, when all dead-letter queues exist.
-    for (name, queue) in &file.queues {
+    let checks = file.queues.iter().map(|(name, queue)| async move {
+        let stored = attributes_of(node, name).await;
+        let stored = stored.map_err(|it| of_queue(name, it))?;
+        let check = |stored| check_retention(name, stored, &queue.attributes);
+        stored.as_ref().map(check).transpose()?;
+        Ok(stored)
+    });
+    let existing = run_all(checks.collect()).await?;
+    let queues = file
+        .queues
+        .iter()
+        .zip(existing)
+        .map(|((name, queue), stored)| async move {
+            let queue = &mut queue.clone();
+            queue.attributes.remove(REDRIVE);
+            let done = match &stored {
+                Some(stored) => update_queue(node, name, queue, stored).await,
+                None => create_queue(node, name, queue).await,
+            };
+            done.map_err(|it| of_queue(name, it))
+        });
+    run_all(queues.collect()).await?;
+    // Redrive policies are set when all dead-letter queues exist.
+    let policies = file.queues.iter().map(|(name, queue)| async move {
         let set = set_dead_letters(node, name, queue).await;
-        set.map_err(|it| of_queue(name, it))?;
-    }
-    for (name, topic) in &file.topics {
-        apply_topic(node, name, topic).await?;
-    }
-    Ok(())
+        set.map_err(|it| of_queue(name, it))
+    });
+    run_all(policies.collect()).await?;
+    apply_topics(node, &file.topics).await
 }
 
 /// Creates a missing queue from a template of the file. The template's dead-letter queue is created and set too, unless it
@@ -196,33 +198,51 @@ async fn set_dead_letters(
     sqs(node, "SetQueueAttributes", &input).await.map(drop)
 }
 
-async fn apply_topic(
+async fn apply_topics(
     node: &ApiContext,
-    name: &str,
-    topic: &TopicDefinition,
+    topics: &BTreeMap<String, TopicDefinition>,
 ) -> Result<(), ApplyError> {
-    let key = TopicKey {
+    let key = |name: &str| TopicKey {
         account: node.defaults.account.clone(),
         region: node.defaults.region.clone(),
         name: name.to_owned(),
     };
-    let arn = arn_of_topic(&key);
-    let created = match sns(node, "CreateTopic", &[("Name", name)], &topic.attributes).await {
+    let (mut creations, mut subscriptions, mut confirmations) = (vec![], vec![], vec![]);
+    for (name, topic) in topics {
+        creations.push(async move {
+            let created = create_topic(node, &key(name), &topic.attributes).await;
+            created.map_err(|it| it.of(format!("topic {name}")))
+        });
+        for (subscriber, attributes) in &topic.subscribers {
+            subscriptions.push(async move {
+                let done = subscribe(node, &arn_of_topic(&key(name)), subscriber, attributes).await;
+                let shown = zonemq_sns::without_password(subscriber);
+                done.map_err(|it| it.of(format!("subscription of {shown} to the topic {name}")))
+            });
+        }
+        confirmations.push(async move {
+            let confirmed = confirm_endpoints(node, &key(name), topic).await;
+            confirmed.map_err(|it| it.of(format!("subscriptions to the topic {name}")))
+        });
+    }
+    run_all(creations).await?;
+    run_all(subscriptions).await?;
+    run_all(confirmations).await.map(drop)
+}
+
+async fn create_topic(
+    node: &ApiContext,
+    key: &TopicKey,
+    attributes: &Attributes,
+) -> Result<(), Refusal> {
+    match sns(node, "CreateTopic", &[("Name", &key.name)], attributes).await {
         Err(refusal) if refusal.is_for_other_attributes => {
-            let mut attributes = topic.attributes.clone();
+            let (arn, mut attributes) = (arn_of_topic(key), attributes.clone());
             attributes.remove("FifoTopic");
             set_each(node, "SetTopicAttributes", ("TopicArn", &arn), &attributes).await
         }
         created => created.map(drop),
-    };
-    created.map_err(|refusal| refusal.of(format!("topic {name}")))?;
-    for (subscriber, attributes) in &topic.subscribers {
-        let done = subscribe(node, &arn, subscriber, attributes).await;
-        let shown = zonemq_sns::without_password(subscriber);
-        done.map_err(|it| it.of(format!("subscription of {shown} to the topic {name}")))?;
     }
-    let confirmed = confirm_endpoints(node, &key, topic).await;
-    confirmed.map_err(|it| it.of(format!("subscriptions to the topic {name}")))
 }
 
 async fn subscribe(
@@ -387,7 +407,9 @@ async fn call(
                 call.forget_called_address();
             }
             let by = verified_caller(identity, Transport::default(), &defaults).map(Box::new);
-            let answered = execution::answer(node, Ipv4Addr::LOCALHOST.into(), call, by, "").await;
+            // Boxed, because thousands of these futures may wait for their turn.
+            let answering = execution::answer(node, Ipv4Addr::LOCALHOST.into(), call, by, "");
+            let answered = Box::pin(answering).await;
             answered.unwrap_or_else(|missed| missed.into_response(""))
         }
         Err(failure) => failure.into_response(""),
