@@ -18,7 +18,6 @@ use crate::protocol::Protocol;
 use crate::protocol::query::output::write_value;
 use crate::protocol::query::{self, Format};
 use crate::queue_address::{is_region_open, queue_of};
-use crate::topic_signatures::Signatures;
 
 /// LocalStack's placeholder, with which no message can be deleted.
 const RECEIPT_HANDLE: &str = "SQS/BACKDOOR/ACCESS";
@@ -80,14 +79,13 @@ impl Peek {
     }
 
     /// The response with these messages, whose states are in the same order. Its body is written one message at a time,
-    /// because 10,000 messages would take 75 MiB as a tree of values.
+    /// because 10,000 messages would take 75 MiB as a tree of values. Notifications have no signature, which would take
+    /// a millisecond each.
     pub fn answer(
         mut self,
         (messages, states): (Vec<Notified>, Vec<MessageState>),
-        signatures: Signatures,
         request_id: &str,
     ) -> Response<impl Iterator<Item = Bytes> + use<>> {
-        self.selection.signatures = signatures;
         // A document with two placeholders has the text before, between and after any greater number of messages.
         let placeholder = Value::from("PLACEHOLDER");
         let output = match messages.len() {

@@ -188,8 +188,7 @@ async fn messages(
     };
     match find(&node, &peek).await {
         Ok(Some(found)) => {
-            let signatures = node.signer.sign_received(&found.0).await;
-            let response = peek.answer(found, signatures, &request_id);
+            let response = peek.answer(found, &request_id);
             response.map(|parts| Body::from_stream(stream::iter(parts.map(Ok::<_, Infallible>))))
         }
         Ok(None) => peek.queue_does_not_exist(&request_id).map(Body::from),

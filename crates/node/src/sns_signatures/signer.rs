@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tokio::runtime::Handle;
 use tokio::sync::{Mutex, OnceCell, Semaphore};
 use tokio::time::Instant;
 use zonemq_queue::ids::TopicKey;
@@ -12,8 +13,8 @@ use super::key::SigningKey;
 use super::signature_cache::SignatureCache;
 use crate::secrets::context::SecretsContext;
 
-/// The maximum number of signatures that are computed at once, which leaves the other processors to requests.
-const MAX_CONCURRENT: usize = 2;
+/// This many signatures are computed at once, or one for each thread of the node if that is more.
+const MIN_CONCURRENT: usize = 2;
 
 /// Signs messages on this node.
 #[derive(Debug)]
@@ -29,11 +30,12 @@ pub(crate) struct Signer {
 
 impl Signer {
     pub(crate) fn new(node: Arc<SecretsContext>) -> Signer {
+        let threads = Handle::current().metrics().num_workers();
         Signer {
             node,
             key: OnceCell::new(),
             cache: SignatureCache::default(),
-            permits: Semaphore::new(MAX_CONCURRENT),
+            permits: Semaphore::new(threads.max(MIN_CONCURRENT)),
             versions: Mutex::default(),
         }
     }
