@@ -130,11 +130,16 @@ async fn next_batch(
     let batching = delivery.mapping.batching();
     let (mut records, mut began) = (Vec::new(), None);
     loop {
-        let messages = match delivery
-            .queue
-            .receive(queue, batching.size - records.len())
-            .await
-        {
+        let is_dispensable = async {
+            // An error means that the sender is gone, which stops the trigger too.
+            let _ = delivery.stop.clone().wait_for(|it| *it).await;
+            delivery.queue.until_dispensable(queue).await;
+        };
+        let received = tokio::select! {
+            received = delivery.queue.receive(queue, batching.size - records.len()) => received,
+            () = is_dispensable => return Ok(records),
+        };
+        let messages = match received {
             Ok(messages) => messages,
             // Its messages are gone too. A test may create it again, with other attributes.
             Err(error @ SqsError::NoQueue(_)) => {

@@ -36,6 +36,8 @@ pub struct Service {
     pub key: AccessKey,
     /// The region of the queue.
     pub region: String,
+    /// Whether the server ends with the trigger, so that a message which arrives while it stops does not matter.
+    pub is_temporary: bool,
     /// The clock for signatures.
     pub now: fn() -> UnixSeconds,
 }
@@ -104,6 +106,27 @@ impl Queue {
             arn: text(&attributes["QueueArn"]),
             visibility_timeout: Duration::from_secs(seconds.unwrap_or_default()),
         })
+    }
+
+    /// Resolves when an open receive of a trigger that stops need not be awaited: its server is temporary, and the queue has
+    /// no message that could be on its way.
+    pub(crate) async fn until_dispensable(&self, queue: &Description) {
+        let names = [
+            "ApproximateNumberOfMessages",
+            "ApproximateNumberOfMessagesNotVisible",
+        ];
+        let input = json!({ "QueueUrl": queue.url, "AttributeNames": names });
+        let is_empty = |output: Value| names.iter().all(|it| output["Attributes"][it] == "0");
+        if !self.service.is_temporary {
+            return std::future::pending().await;
+        }
+        while !self
+            .request("GetQueueAttributes", &input)
+            .await
+            .is_ok_and(is_empty)
+        {
+            sleep(RETRY_PAUSE / 2).await;
+        }
     }
 
     /// Makes one attempt to receive up to `count` messages.

@@ -52,6 +52,13 @@ impl RealWorld {
     pub fn new() -> Self {
         Self::default()
     }
+
+    /// Creates a world whose syncs do nothing, for data that is never read after the machine has stopped.
+    pub fn without_syncs() -> Self {
+        let mut world = Self::default();
+        world.disk.skips_syncs = true;
+        world
+    }
 }
 
 impl World for RealWorld {
@@ -154,6 +161,7 @@ impl Random for OsRandom {
 pub struct FileSystem {
     /// Whether it was logged that directories cannot be synced.
     is_logged: Arc<AtomicBool>,
+    skips_syncs: bool,
 }
 
 impl FileSystem {
@@ -168,6 +176,9 @@ impl FileSystem {
     /// [`Disk::sync_dir`] without a runtime. If the file system does not support this, it is logged once and the call
     /// succeeds.
     pub fn sync_folder(&self, path: &Path) -> io::Result<()> {
+        if self.skips_syncs {
+            return Ok(());
+        }
         match File::open(path).and_then(|folder| or_fsync(folder.sync_all(), &folder)) {
             Err(error) if has_no_folder_syncs(&error) => {
                 if !self.is_logged.swap(true, Ordering::Relaxed) {
@@ -262,7 +273,10 @@ impl Disk for FileSystem {
             give_to_folder_owner(&file, path);
             write_in_place(&file);
         }
-        Ok(OpenFile(file))
+        Ok(OpenFile {
+            file,
+            skips_syncs: self.skips_syncs,
+        })
     }
 
     async fn is_at(&self, path: &Path, file: &OpenFile) -> io::Result<bool> {
@@ -270,7 +284,7 @@ impl Disk for FileSystem {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
             named => named?,
         };
-        let open = file.0.metadata()?;
+        let open = file.file.metadata()?;
         Ok((named.dev(), named.ino()) == (open.dev(), open.ino()))
     }
 
@@ -355,16 +369,19 @@ pub fn or_fsync(synced: io::Result<()>, file: &File) -> io::Result<()> {
 
 /// An open file.
 #[derive(Debug)]
-pub struct OpenFile(File);
+pub struct OpenFile {
+    file: File,
+    skips_syncs: bool,
+}
 
 impl DiskFile for OpenFile {
     async fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
-        self.0.read_exact_at(&mut bytes, offset)?;
+        self.file.read_exact_at(&mut bytes, offset)?;
         Ok(bytes)
     }
 
@@ -374,7 +391,7 @@ impl DiskFile for OpenFile {
         let into = &mut [IoSliceMut::new(&mut bytes)];
         let flags = rustix::io::ReadWriteFlags::NOWAIT;
         // On an error the caller reads the file normally.
-        let read = rustix::io::preadv2(&self.0, into, offset, flags).ok()?;
+        let read = rustix::io::preadv2(&self.file, into, offset, flags).ok()?;
         (read == length).then_some(bytes)
     }
 
@@ -384,13 +401,13 @@ impl DiskFile for OpenFile {
     }
 
     async fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        self.file.write_all_at(bytes, offset)
     }
 
     #[cfg(target_os = "linux")]
     async fn allocate(&self, length: u64) -> io::Result<()> {
         let flags = rustix::fs::FallocateFlags::empty();
-        let allocate = || rustix::fs::fallocate(&self.0, flags, 0, length);
+        let allocate = || rustix::fs::fallocate(&self.file, flags, 0, length);
         Ok(retry_on_intr(allocate)?)
     }
 
@@ -400,7 +417,10 @@ impl DiskFile for OpenFile {
     }
 
     async fn sync_data(&self) -> io::Result<()> {
-        or_fsync(self.0.sync_data(), &self.0)
+        if self.skips_syncs {
+            return Ok(());
+        }
+        or_fsync(self.file.sync_data(), &self.file)
     }
 
     #[cfg(target_os = "linux")]
@@ -410,7 +430,7 @@ impl DiskFile for OpenFile {
         if length.is_some() {
             let advice = rustix::fs::Advice::DontNeed;
             // This is only a hint, so errors do not matter.
-            let _ = rustix::fs::fadvise(&self.0, bytes.start, length, advice);
+            let _ = rustix::fs::fadvise(&self.file, bytes.start, length, advice);
         }
     }
 

@@ -64,6 +64,9 @@ pub(crate) struct Cluster {
     /// Whether its data is deleted when it stops.
     #[serde(default)]
     pub(crate) temporary: bool,
+    /// Whether it runs a scenario, whose figures depend on the time of a sync.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_measured: bool,
     /// Whether its nodes stop by themselves when `zonemq up` ends.
     #[serde(default)]
     pub(crate) follows_up: bool,
@@ -176,6 +179,7 @@ impl Cluster {
             service: service.clone(),
             audience: Audience::default(),
             temporary: false,
+            is_measured: false,
             regional: None,
             kms_keys: None,
             other_services: OtherServicesArgs::default(),
@@ -222,6 +226,11 @@ impl Cluster {
             }
         }
         Ok(self)
+    }
+
+    /// Whether its node need not sync. A sync only guards against a crash of the machine, which ends a temporary cluster.
+    pub(crate) fn skips_syncs(&self) -> bool {
+        self.temporary && self.nodes.len() == 1 && !self.is_measured
     }
 
     /// Whether its nodes allow chaos.

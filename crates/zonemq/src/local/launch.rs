@@ -134,6 +134,9 @@ pub(crate) fn start(
     if cluster.audience == Audience::Tests {
         command.args(["--admin-from", PRIVATE_NETWORKS]);
     }
+    if cluster.skips_syncs() {
+        command.arg("--skip-syncs");
+    }
     if cluster.allows_chaos() {
         command.arg("--allow-chaos");
     }

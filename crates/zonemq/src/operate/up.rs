@@ -67,6 +67,9 @@ pub(crate) struct UpArgs {
     /// Use a new temporary folder, and end with the standard input: `run` and `with` start their clusters in this way
     #[arg(long, hide = true, conflicts_with = "detach")]
     pub(crate) temporary: bool,
+    /// The cluster runs a scenario
+    #[arg(long, hide = true, requires = "temporary")]
+    pub(crate) measured: bool,
     /// Whether it stops with the standard input, if it is a server for tests. All other temporary clusters do
     #[arg(skip)]
     pub(crate) stop_with_input: bool,
@@ -409,6 +412,7 @@ async fn prepare_cluster(
         service,
         audience,
         temporary: args.temporary,
+        is_measured: args.measured,
         follows_up: !args.detach,
         kms_keys: kms_keys.context("the file of --kms-keys has no valid path")?,
         other_services,

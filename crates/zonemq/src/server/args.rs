@@ -199,6 +199,9 @@ pub(crate) struct NodeArgs {
     /// Allow `zonemq fault` and the console to inject faults
     #[arg(long, env = "ZONEMQ_ENABLE_FAULTS")]
     pub(crate) enable_faults: bool,
+    /// Never sync: only for the single node of a temporary cluster
+    #[arg(long, hide = true, requires = "enable_faults")]
+    pub(crate) skip_syncs: bool,
     /// Allow chaos: only for the nodes of temporary clusters
     #[arg(long, hide = true, requires = "enable_faults")]
     pub(crate) allow_chaos: bool,

@@ -77,7 +77,11 @@ struct Keys {
 
 pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     log::start(args.log_format, args.service.hints, args.is_quiet);
-    let world = RealWorld::new();
+    let world = if args.skip_syncs {
+        RealWorld::without_syncs()
+    } else {
+        RealWorld::new()
+    };
     let held = match args.join {
         // Joining writes to the folder immediately, so it must be locked first.
         Some(_) => Some(lock_folder(&args.data, world.disk())?),

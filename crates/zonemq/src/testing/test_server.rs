@@ -103,6 +103,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         given: args.given,
         json: args.json,
         temporary: true,
+        measured: false,
         stop_with_input: args.stop_with_input,
         listen: false,
         kms_keys: args.kms_keys,

@@ -111,7 +111,7 @@ impl TestCluster {
 }
 
 /// The options of `zonemq up` for the cluster of a scenario.
-fn arguments(size: Size) -> [String; 8] {
+fn arguments(size: Size) -> [String; 9] {
     let zones: Vec<String> = (b'a'..=b'z')
         .take(size.zones.into())
         .map(|letter| char::from(letter).to_string())
@@ -120,6 +120,7 @@ fn arguments(size: Size) -> [String; 8] {
     [
         format!("--leave-slow-zones={}", switch(size.leaves_slow_zones)),
         format!("--sync-end-mark={}", switch(size.sync_end_mark)),
+        "--measured".to_owned(),
         "--request-timeout".to_owned(),
         REQUEST_TIMEOUT.to_owned(),
         "--zones".to_owned(),

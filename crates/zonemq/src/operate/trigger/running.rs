@@ -32,6 +32,14 @@ pub(crate) struct Connection {
     pub(super) caller: Option<reqwest::Client>,
 }
 
+impl Connection {
+    /// Says that the cluster ends with its triggers, which lets them stop sooner.
+    pub(crate) fn temporary(mut self) -> Connection {
+        self.sqs.is_temporary = true;
+        self
+    }
+}
+
 /// SQS at the URLs of these nodes, with the key and the trust of this client.
 pub(crate) fn connection(
     client: &Client,
@@ -48,6 +56,7 @@ pub(crate) fn connection(
         endpoints: nodes.clone(),
         key: client.key().cloned().unwrap_or_else(any_key),
         region: region.to_owned(),
+        is_temporary: false,
         now: http::now,
     };
     let client = client.clone();

@@ -206,7 +206,7 @@ impl Runner {
             cluster,
             regional.unwrap_or(cluster.first_address()),
         )?;
-        let connection = local_connection(folder, cluster, regional)?;
+        let connection = local_connection(folder, cluster, regional)?.temporary();
         let triggers = Triggers::check(self.functions.mappings(), &connection).await?;
         let triggers = triggers.quiet_if(unattended.is_some()).start();
         let bridge = Bridge::of(folder, cluster)?;
