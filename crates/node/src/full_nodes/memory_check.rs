@@ -33,6 +33,8 @@ const SOURCES_PERCENT: u64 = 90;
 /// Memory that is reserved for future dead letters raises a node's level only up to this percentage. There, the largest
 /// queue is no longer slowed down, but refused.
 const RESERVES_END_PERCENT: u64 = SLOWDOWN_END_PERCENT + 1;
+/// The latest entries that stay in memory while a group gets no new ones.
+const CACHE_AT_REST_BYTES: usize = 1 << 20;
 /// How many of the largest queues are shown to operators.
 const NAMED_QUEUES: usize = 5;
 /// The maximum number of refused queues that are reported to other nodes.
@@ -182,6 +184,10 @@ impl Check {
         let sizes: Vec<(u64, u64)> = sizes.collect();
         for (group, bytes) in groups.iter().zip(with_reserves(&sizes, own.capacity_bytes)) {
             let sizes = self.sizes.entry(group.id()).or_default();
+            if sizes.is_at_rest(group.applied_index()) {
+                // The cache serves followers and receivers that are a moment behind. Later ones read the files.
+                group.limit_log_cache(cache_bytes.min(CACHE_AT_REST_BYTES));
+            }
             sizes.add(bytes, group.applied_index(), group.status().snapshot_index);
             own.group_bytes.insert(group.id().0, bytes);
             own.unwritten_bytes += group.limit_log_cache(cache_bytes) as u64;
@@ -360,10 +366,17 @@ struct SizeHistory {
     now: u64,
     /// Earlier sizes that no later one has reached, largest first, each with the applied index at which it ended.
     larger: VecDeque<(u64, u64)>,
+    applied_index: u64,
 }
 
 impl SizeHistory {
+    /// Whether the group has applied nothing since the last check.
+    fn is_at_rest(&self, applied_index: u64) -> bool {
+        applied_index == self.applied_index
+    }
+
     fn add(&mut self, bytes: u64, applied_index: u64, snapshot_index: u64) {
+        self.applied_index = applied_index;
         let before = std::mem::replace(&mut self.now, bytes);
         match self.larger.back_mut() {
             // A size within 1/64 of the previous one is merged with it, so that the list stays short.

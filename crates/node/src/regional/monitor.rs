@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_raft::RemoteClock;
+use zonemq_raft::timing::millis;
 use zonemq_world::{Address, AnyWorld, Random, World};
 
 use super::caller::Caller;
@@ -70,7 +71,7 @@ impl Monitor {
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
-        let mut nodes = Nodes::new();
+        let (mut nodes, started) = (Nodes::new(), Instant::now());
         let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
         loop {
             let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
@@ -89,7 +90,8 @@ impl Monitor {
                         address.clone(),
                         self.world.random().next_u64(),
                     ));
-                    let probing = keep_probing(node.clone(), self.keys.clone(), observe.clone());
+                    let probing =
+                        keep_probing(node.clone(), self.keys.clone(), started, observe.clone());
                     let (linked, keys) = (node.clone(), self.keys.clone());
                     // A task of its own, so that the frames of a busy link do not poll the probe.
                     let linking = async move { linked.keep_link(&keys).await };
@@ -159,6 +161,7 @@ impl Monitor {
 async fn keep_probing(
     node: Arc<Upstream>,
     keys: Arc<[RouterKey]>,
+    started: Instant,
     observe: mpsc::Sender<(Address, Observation, Probed)>,
 ) {
     let mut connection = None;
@@ -181,7 +184,9 @@ async fn keep_probing(
             Ok((report, probed)) => announce(Observation::Reported(report), probed).await,
             Err(problem) => announce(problem, Probed::default()).await,
         }
-        sleep(PROBE_PAUSE).await;
+        // The probes of all nodes begin together, so that an idle router is woken less often.
+        let into_pause = millis(started.elapsed()) % millis(PROBE_PAUSE);
+        sleep(PROBE_PAUSE.saturating_sub(Duration::from_millis(into_pause))).await;
     }
 }
 

@@ -43,21 +43,31 @@ const WRITE_BYTES: usize = 256 << 10;
 /// The time of the first message that the peer has not responded to. Cancelling an RPC does not reset it: otherwise
 /// short RPCs that time out one after the other would keep a dead connection open for ever.
 #[derive(Debug, Default)]
-struct Unanswered(Mutex<Option<Instant>>);
+struct Unanswered(Mutex<Question>);
+
+/// The first message after the peer's latest frame, or else the first one before that frame.
+#[derive(Debug, Default)]
+struct Question {
+    sent_at: Option<Instant>,
+    is_open: bool,
+}
 
 impl Unanswered {
     fn asked(&self) {
-        self.0.lock().get_or_insert_with(Instant::now);
+        let mut question = self.0.lock();
+        if !std::mem::replace(&mut question.is_open, true) {
+            question.sent_at = Some(Instant::now());
+        }
     }
 
     fn heard(&self) {
-        *self.0.lock() = None;
+        self.0.lock().is_open = false;
     }
 
     fn silence(&self) -> Duration {
-        self.0
-            .lock()
-            .map_or(Duration::ZERO, |since| since.elapsed())
+        let question = self.0.lock();
+        let since = question.sent_at.filter(|_| question.is_open);
+        since.map_or(Duration::ZERO, |it| it.elapsed())
     }
 }
 
@@ -147,6 +157,13 @@ impl Reachability {
     /// as a response, so slow replies do not matter.
     pub(crate) fn answers_within(&self, limit: Duration) -> bool {
         self.is_met.load(Ordering::Relaxed) && self.unanswered.silence() < limit
+    }
+
+    /// Whether the peer is connected, and has responded to something that it was sent within `span`.
+    pub(crate) fn has_answered_within(&self, span: Duration) -> bool {
+        let question = self.unanswered.0.lock();
+        let is_recent = question.sent_at.is_some_and(|it| it.elapsed() < span);
+        self.is_met.load(Ordering::Relaxed) && is_recent && !question.is_open
     }
 
     /// Whether a connection has failed or could not be opened while RPCs waited, and no new one has been greeted since.

@@ -412,11 +412,14 @@ impl Peers {
         })
     }
 
-    /// Pings a peer, and returns whether it has answered the earlier pings within this time. Regular calls notice a cut
-    /// link sooner than Raft does, whose idle groups leave out heartbeats.
+    /// Returns whether a peer responds within this time, and pings it unless it has just done so. Regular calls notice
+    /// a cut link sooner than Raft does, whose idle groups leave out heartbeats.
     pub fn answers_pings(&self, node: NodeId, limit: Duration) -> bool {
         self.client(node, Service::Heartbeat).is_ok_and(|client| {
-            client.ping();
+            // Pings are most of the traffic of an idle cluster. A leader needs none, since its heartbeats get replies.
+            if !client.reach.has_answered_within(limit * 5 / 8) {
+                client.ping();
+            }
             client.reach.answers_within(limit)
         })
     }
