@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 use zonemq_checks::reference_server;
 use zonemq_checks::report::Report;
-use zonemq_checks::speed::{backups, command, consoles, elections, failovers, stalls};
+use zonemq_checks::speed::{backups, command, consoles, elections, failovers, stalls, test_suites};
 use zonemq_checks::store::{backlog, full_disk, memory, pauses, restart, soak};
 use zonemq_checks::upgrade::rolling;
 
@@ -46,6 +46,8 @@ enum SpeedCheck {
     Consoles(consoles::ConsolesArgs),
     /// Time and memory of a small and a large backup, and the throughput of sends during one
     Backups(backups::BackupsArgs),
+    /// What the tests of an application wait for, and the CPU time of an idle cluster
+    TestSuites(test_suites::TestSuitesArgs),
 }
 
 #[derive(Debug, Subcommand)]
@@ -115,6 +117,7 @@ async fn run(cli: &Cli) -> anyhow::Result<bool> {
         Cli::Speed(SpeedCheck::Stalls(args)) => stalls::run(args, report).await,
         Cli::Speed(SpeedCheck::Consoles(args)) => consoles::run(args, report).await?,
         Cli::Speed(SpeedCheck::Backups(args)) => backups::run(args, report).await?,
+        Cli::Speed(SpeedCheck::TestSuites(args)) => test_suites::run(args, report).await?,
         Cli::Store(StoreCheck::Memory(args)) => memory::run(args, report).await,
         Cli::Store(StoreCheck::Backlog(args)) => backlog::run(args, report).await,
         Cli::Store(StoreCheck::Restart(args)) => restart::run(args, report).await,

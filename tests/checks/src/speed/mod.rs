@@ -3,7 +3,7 @@
 //! [`cases`] defines the loads, [`figures`] computes ratios and compares them with their targets, [`record`] stores the
 //! results, and [`table`] prints them. [`rounds`] has what they share with the benchmark of other brokers.
 //!
-//! [`failovers`], [`elections`], [`stalls`], [`consoles`] and [`backups`] are separate checks that take minutes.
+//! [`failovers`], [`elections`], [`stalls`], [`consoles`], [`backups`] and [`test_suites`] are separate checks that take minutes.
 
 use std::future::pending;
 use std::path::Path;
@@ -25,6 +25,7 @@ pub mod record;
 pub mod rounds;
 pub mod stalls;
 pub mod table;
+pub mod test_suites;
 
 use crate::reference_server::ReferenceCluster;
 use cases::{Case, Scale, Subject};
