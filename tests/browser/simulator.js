@@ -34,3 +34,23 @@ test("a planted bug that was caught is told with the calls that show it", async 
   await screenshot(page, "caught", { fullPage: true });
   await page.close();
 });
+
+test("the opening of a report has the figures of its tables, and the end of its fault", async () => {
+  const page = await open(simulated("zone-loss"));
+  const text = await page.evaluate(() => document.body.innerText);
+  const figure = (name) => new RegExp(`\\n${name}\\n(\\d.*)`).exec(text)[1];
+  for (const words of [`${figure("Availability")} of the sends`, `again within ${figure("Failover")}.`, "to 7.0 s,", "ended\nat 7.0 s"]) {
+    assert.ok(text.includes(words), words);
+  }
+  assert.doesNotMatch(await page.locator("#teaches").textContent(), /`/);
+  await page.close();
+});
+
+test("a guarantee that is violated several times counts once", async () => {
+  const page = await open(simulated("power-loss-of-all", "--plant", "sync-skipped"));
+  const broken = await page.locator(".violations > li h3").allTextContents();
+  const names = new Set(broken.map((title) => /Broken: (.*)/.exec(title)[1]));
+  assert.ok(names.size < broken.length, `${broken}`);
+  assert.equal(await page.locator(".verdict").textContent(), `${names.size} guarantees were broken`);
+  await page.close();
+});

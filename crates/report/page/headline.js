@@ -1,9 +1,12 @@
 // The top of the page: how the run ended, what it was, and the line that runs it again.
 
+// A guarantee can be violated several times.
+const brokenGuarantees = new Set(violations.map(({ promise }) => promise)).size;
+
 const VERDICTS = {
   pass: { words: () => "All guarantees were kept", mark: "M5 13 l5 5 L19 7" },
   violation: {
-    words: () => (violations.length === 1 ? "A guarantee was broken" : `${violations.length} guarantees were broken`),
+    words: () => (brokenGuarantees === 1 ? "A guarantee was broken" : `${brokenGuarantees} guarantees were broken`),
     mark: "M6 6 L18 18 M18 6 L6 18",
   },
   unknown: { words: () => "The verdict is unknown", mark: "M8 9 a4 4 0 1 1 5 4 q-1 .5 -1 2 M12 18 v1" },
@@ -25,7 +28,9 @@ function headline() {
     facts(),
     ...(run.replay === null ? [] : [replay()]),
   );
-  document.querySelector("#teaches p").textContent = run.teaches;
+  // The text between backticks is a command.
+  const parts = run.teaches.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", {}, part)));
+  document.querySelector("#teaches p").append(...parts);
   document.getElementById("teaches").hidden = run.teaches === "";
   for (const id of ["queues", "to-queues"]) document.getElementById(id).hidden = !run.measurements.queue;
 }
@@ -59,10 +64,11 @@ function drawn(path) {
 }
 
 function facts() {
+  const lastEnd = run.faults.reduce((last, { to }) => Math.max(last, to), 0);
   const told = [
     ["Seed", run.seed ?? "none: this run cannot be repeated"],
     ["Length", seconds(run.end, 1)],
-    ["Faults undone", run.healed === null ? "never" : `at ${seconds(run.healed, 1)}`],
+    ...(run.faults.length === 0 ? [] : [["Last fault ended", run.healed === null ? "never" : `at ${seconds(lastEnd, 1)}`]]),
     ["Cluster", clusterSize],
     ["Faults", run.faults.length.toLocaleString("en")],
     ["Requests", run.calls.length.toLocaleString("en")],

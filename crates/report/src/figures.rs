@@ -58,6 +58,8 @@ impl Figure {
     pub(crate) fn with_unit(&self, value: Option<f64>) -> String {
         match (value.filter(|it| it.is_finite()), self.name_and_unit().1) {
             (Some(millis), "ms") => duration(millis),
+            // 100% means all.
+            (Some(share), "%") if (99.9..100.0).contains(&share) => "99.9%".to_owned(),
             (Some(_), unit) => rounded(value) + unit,
             (None, _) => rounded(value),
         }

@@ -62,7 +62,7 @@ pub use group_leaders::{GroupLeaders, LeaderChange};
 pub use html::Table;
 pub use measurements::Measurements;
 pub use message_log::{Deletion, MessageLog, WorkerTime};
-pub use page::{read, render};
+pub use page::{read, render, retitled};
 pub use parts::{Part, PartKind};
 pub use series::series_keys;
 pub use sweep::{Plot, Sweep, SweepRun};

@@ -57,7 +57,7 @@ impl Timeline {
             return match run.failover {
                 Some(took) => format!(
                     "The cluster held {elections}, and served again within {}.",
-                    time(took)
+                    duration(millis(took))
                 ),
                 None => format!("The cluster held {elections}."),
             };
@@ -85,24 +85,21 @@ impl Timeline {
 }
 
 fn effect(run: &Measurements) -> String {
-    let gap = LONGEST_GAP
-        .of(run)
-        .map(|millis| format!("{:.1} s", millis / 1e3));
+    let gap = LONGEST_GAP.of(run).map(duration);
     let sends = match (AVAILABILITY.of(run), gap) {
         (_, None) => "No send was made".to_owned(),
         (None, Some(gap)) => {
             format!("The longest time without an acknowledged send in a zone was {gap}")
         }
         (Some(share), Some(gap)) => {
-            // Rounded down, so that 100 means all.
-            let share = (share * 10.0).floor() / 10.0;
             // While all are in time, a gap is only the pause between two sends.
             let gaps = if share < 100.0 {
                 format!(", with gaps of up to {gap}")
             } else {
                 String::new()
             };
-            format!("{share}% of the sends were acknowledged in time{gaps}")
+            let share = AVAILABILITY.with_unit(Some(share));
+            format!("{share} of the sends were acknowledged in time{gaps}")
         }
     };
     let backlog = run

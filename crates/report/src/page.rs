@@ -1,6 +1,7 @@
 //! Assembles the page from its frame, styles, scripts and data, with a strict Content-Security-Policy.
 
 use serde::Serialize;
+use serde_json::{Map, Value};
 use zonemq_recording::Progress;
 
 use crate::html::{self, hash};
@@ -57,7 +58,7 @@ pub fn render(timeline: &Timeline) -> String {
         .replacen("{{queues}}", &inert(sections::queues(timeline)), 1)
         .replacen("{{clients}}", &inert(sections::clients(timeline)), 1)
         .replacen("{{cluster}}", &inert(sections::cluster(timeline)), 1)
-        .replacen("{{run}}", &json(timeline), 1)
+        .replacen("{{run}}", &json(&Packed::of(timeline)), 1)
 }
 
 /// Reads a run from its page, without log positions and messages between nodes. `None` if the page is not a report.
@@ -71,9 +72,18 @@ pub fn read(page: &str) -> Option<Timeline> {
     Some(run)
 }
 
+/// A report with another headline. `None` if the page is not a report.
+pub fn retitled(page: &str, title: &str) -> Option<String> {
+    let (before, rest) = page.split_once(DATA)?;
+    let (data, after) = rest.split_once("</script>")?;
+    let mut run: Map<String, Value> = serde_json::from_str(data).ok()?;
+    run.insert("scenario".to_owned(), title.into());
+    Some(format!("{before}{DATA}{}</script>{after}", json(&run)))
+}
+
 /// The run as JSON that cannot close its HTML element.
-fn json(timeline: &Timeline) -> String {
-    let run = serde_json::to_string(&Packed::of(timeline)).unwrap_or_else(|error| {
+fn json(run: &impl Serialize) -> String {
+    let run = serde_json::to_string(run).unwrap_or_else(|error| {
         // Serialization only fails for maps whose keys are not strings, and for writers that fail.
         unreachable!("a timeline is always JSON: {error}")
     });
@@ -123,7 +133,8 @@ impl<'t> Packed<'t> {
                 applied,
                 durable: _,
             } = *progress;
-            [at, node as u64, last, committed, applied]
+            // A follower that lags may know the leader's commit index, but commits only what it has.
+            [at, node as u64, last, committed.min(last), applied]
         });
         Packed {
             exact_seed: timeline.seed.map(|seed| seed.to_string()),

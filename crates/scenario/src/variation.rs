@@ -21,6 +21,8 @@ pub struct Variation {
 pub struct Variant {
     /// The value of each variation, for people.
     pub values: Vec<String>,
+    /// The same with their keys: `run.seconds=5, cluster.zones=3`.
+    pub settings: String,
     /// The text of its file.
     pub text: String,
     /// The scenario.
@@ -108,17 +110,19 @@ pub fn variants(text: &str, variations: &[Variation]) -> Result<Vec<Variant>, Va
 }
 
 fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, VariationError> {
-    let invalid = |problem: &str| {
-        let settings = keys
-            .iter()
-            .zip(values)
-            .map(|(key, value)| format!("{key}={}", shown(value)));
-        VariationError::Invalid {
-            settings: settings.collect::<Vec<_>>().join(", "),
-            problem: problem.to_owned(),
-        }
+    let settings = keys.iter().zip(values);
+    let settings = settings.map(|(key, value)| format!("{key}={}", shown(value)));
+    let settings = settings.collect::<Vec<_>>().join(", ");
+    let invalid = |problem: &str| VariationError::Invalid {
+        settings: settings.clone(),
+        problem: problem.to_owned(),
     };
-    let mut file: Value = toml::from_str(text).map_err(|error| invalid(error.message()))?;
+    let mut file: Table = toml::from_str(text).map_err(|error| invalid(error.message()))?;
+    // The description tells what happens with the original values.
+    if !keys.is_empty() {
+        file.insert("teaches".to_owned(), "".into());
+    }
+    let mut file = Value::Table(file);
     for (&key, &value) in keys.iter().zip(values) {
         let place = key
             .split('.')
@@ -136,6 +140,7 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
         values: values.iter().copied().map(shown).collect(),
         scenario: toml::from_str(&text).map_err(|error| invalid(error.message()))?,
         text,
+        settings,
     })
 }
 
@@ -159,7 +164,7 @@ mod tests {
         let variations: Result<Vec<Variation>, _> =
             variations.iter().map(|text| text.parse()).collect();
         variants(
-            "[[fault]]\nkind = 'delay'\ntarget = 'n1'\nat = 1",
+            "teaches = 'It takes 1 ms.'\n[[fault]]\nkind = 'delay'\ntarget = 'n1'\nat = 1",
             &variations?,
         )
     }
@@ -169,6 +174,8 @@ mod tests {
         let all = varied(&["fault.0.amount=1, 2.5", "fault.0.target=leader,n1->n2"]).unwrap();
         let values: Vec<String> = all.iter().map(|it| it.values.join(" ")).collect();
         assert_eq!(values, ["1 leader", "1 n1->n2", "2.5 leader", "2.5 n1->n2"]);
+        assert_eq!(all[3].settings, "fault.0.amount=2.5, fault.0.target=n1->n2");
+        assert_eq!(all[3].scenario.teaches, "");
         let last = &all[3].scenario.fault[0];
         assert_eq!(
             (last.amount, last.target.to_string()),

@@ -133,6 +133,10 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
             let name = format!("variant-{number}-seed-{seed}.html");
             let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);
             let mut timeline = run::once(&once, &mut stop).await?;
+            if !args.set.is_empty() {
+                let title = format!("{} with {}", args.scenario, variant.settings);
+                retitle(&folder.join(&name), &title)?;
+            }
             accept_baseline(&mut timeline, &args.set, variant);
             let report = Path::new(folder.file_name().unwrap_or_default()).join(name);
             let finished = SweepRun {
@@ -172,6 +176,14 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
         svg.display()
     );
     Ok(exit_code(&sweep).into())
+}
+
+/// Names the report of a run by its values, in place of the file of its variant.
+fn retitle(report: &Path, title: &str) -> anyhow::Result<()> {
+    let page = fs::read_to_string(report).ok();
+    let page = page.and_then(|page| zonemq_report::retitled(&page, title));
+    let page = page.with_context(|| format!("{} cannot be read", report.display()))?;
+    report_file::write(report, &page)
 }
 
 fn print_results(sweep: &Sweep) {
