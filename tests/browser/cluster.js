@@ -53,6 +53,19 @@ class Cluster {
     return (await this.sqs("CreateQueue", { QueueName, Attributes })).QueueUrl;
   }
 
+  // The number of messages in a queue, as the SQS API tells it.
+  async count(QueueUrl, region = undefined) {
+    const { Attributes } = await this.sqs("GetQueueAttributes", { QueueUrl, AttributeNames: ["All"] }, region);
+    return Number(Attributes.ApproximateNumberOfMessages) + Number(Attributes.ApproximateNumberOfMessagesNotVisible);
+  }
+
+  async sendAll(QueueUrl, messages) {
+    for (let from = 0; from < messages.length; from += 10) {
+      const Entries = messages.slice(from, from + 10).map((message, at) => ({ Id: String(at), ...message }));
+      assert.deepEqual((await this.sqs("SendMessageBatch", { QueueUrl, Entries })).Failed ?? [], []);
+    }
+  }
+
   // A queue with a dead-letter queue NAME-dlq, to which these messages have been moved.
   async withDeadLetters(name, messages) {
     const [dead, fifo] = name.endsWith(".fifo") ? [name.replace(".fifo", "-dlq.fifo"), { FifoQueue: "true" }] : [`${name}-dlq`, {}];
@@ -76,10 +89,11 @@ class Cluster {
     return `http://${this.nodes[node - 1].api}${path}`;
   }
 
-  async sqs(operation, parameters) {
+  async sqs(operation, parameters, region = undefined) {
+    const signed = region && { Authorization: `AWS4-HMAC-SHA256 Credential=x/20260101/${region}/sqs/aws4_request, SignedHeaders=host, Signature=0` };
     const answer = await fetch(this.address("/"), {
       method: "POST",
-      headers: { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": `AmazonSQS.${operation}` },
+      headers: { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": `AmazonSQS.${operation}`, ...signed },
       body: JSON.stringify(parameters),
     });
     const told = await answer.json();

@@ -159,7 +159,7 @@ describe("console", () => {
     await page.getByRole("button", { name: "Cut it", exact: true }).click();
     const fault = page.locator("#faults li");
     await fault.getByText("on 3 of 3 nodes").waitFor();
-    assert.match(await fault.textContent(), /^cut n1-n2\d+ s left, on 3 of 3 nodesUndo$/);
+    assert.match(await fault.locator(".row").textContent(), /^cut n1-n2\d+ s left, on 3 of 3 nodesUndo$/);
     await screenshot(page, "console-lab");
     await page.keyboard.press("Escape");
     await page.goto(cluster.address("/console#map"));
@@ -197,7 +197,7 @@ describe("console", () => {
     const expected = /^2 of 3 voters \(nodes whose votes count\) stay connected: writes go on after an election/;
     assert.match(foretold, expected);
     const seen = /^Available, but degraded\. n\d leads in term \d+.*; before, n\d led in term \d+\.$/;
-    await page.waitForFunction((text) => new RegExp(text).test(document.getElementById("observed").textContent), seen.source);
+    await page.locator("#faults .observed", { hasText: seen }).waitFor();
     await acknowledged(20);
     await page.locator("#load-gaps li", { hasText: `isolate n${broken}: at most` }).waitFor();
     assert.equal(await page.locator("#load-curve .shade").count(), 1);
@@ -225,7 +225,7 @@ describe("console", () => {
       await page.route("**/console/faults", (route) => route.fulfill(response), { times: 1 });
       await page.getByRole("button", { name: "Cut it off" }).click();
       await page.locator("#lab-said", { hasText: reason }).waitFor();
-      assert.ok(await page.locator("#outcome").evaluate((it) => it.hidden), reason);
+      assert.equal(await page.locator("#outlook li").count(), 0, reason);
     }
     await cluster.close(page, 403);
   });

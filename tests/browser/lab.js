@@ -38,7 +38,7 @@ async function untilAllAgree(cluster, page, queues, stopped) {
       .zonemq("status")
       .split("\n")
       .find((line) => /^(Available|The cluster|\d+ of \d+)/.test(line));
-    const observed = await page.locator("#observed").textContent();
+    const observed = await page.locator("#faults .observed").textContent();
     const named = /Unavailable queues: (.*?)\.( |$)/.exec(observed)?.[1].split(", ") ?? [];
     const seen = {
       sends: queues.filter((_, at) => !sent[at]),
@@ -74,10 +74,10 @@ async function agreesWithEachFault(cluster, queues, targets) {
       await act.locator("span", { hasText: /./ }).waitFor();
       await act.getByRole("button").click();
       await page.locator("#faults li", { hasText: `on ${cluster.nodes.length} of` }).waitFor();
+      const prediction = page.locator("#faults .predicted", { hasText: /./ });
       const predicted =
-        /Unavailable queues: (.*?)\.( |$)/
-          .exec(await page.locator("#predicted").textContent())?.[1]
-          .split(", ") ?? [];
+        /Unavailable queues: (.*?)\.( |$)/.exec(await prediction.textContent())?.[1].split(", ") ??
+        [];
       const stopped = queues.filter((queue) => predicted.includes(queue));
       await untilAllAgree(cluster, page, queues, stopped);
       for (const queue of stopped) all.add(queue);

@@ -41,10 +41,11 @@ describe("queues", () => {
     await listed(page, "orders").locator(".number", { hasText: /^1$/ }).waitFor();
     await press(page, "Settings");
     await press(page, "Purge");
-    await press(page, "Delete all 1 messages?");
+    await page.getByText("orders (us-east-1, account 000000000000), which now has 1.").waitFor();
+    await confirm(page, "Purge");
     await page.getByText("No queue holds it any more.").waitFor();
     await press(page, "Delete queue");
-    await page.getByRole("button", { name: "Delete orders?" }).click();
+    await confirm(page, "Delete queue");
     await page.getByText("orders is deleted.").waitFor();
     await listed(page, "orders").waitFor({ state: "detached" });
     await close(page);
@@ -133,18 +134,7 @@ describe("queues", () => {
 
   test("a queue of another region is shown and changed like any other", async () => {
     await create("twice");
-    const scope = "x/20260101/eu-west-1/sqs/aws4_request";
-    const headers = {
-      "Content-Type": "application/x-amz-json-1.0",
-      "X-Amz-Target": "AmazonSQS.CreateQueue",
-      Authorization: `AWS4-HMAC-SHA256 Credential=${scope}, SignedHeaders=host, Signature=0`,
-    };
-    const made = await fetch(cluster.address("/"), {
-      method: "POST",
-      headers,
-      body: JSON.stringify({ QueueName: "twice" }),
-    });
-    assert.ok(made.ok);
+    await cluster.sqs("CreateQueue", { QueueName: "twice" }, "eu-west-1");
     const page = await open();
     await page.getByLabel("Queue or message id").fill("twice");
     await page.locator("#queue-list a", { hasText: "eu-west-1" }).click();
@@ -312,7 +302,8 @@ describe("queues", () => {
     await page.getByLabel("Select all messages").check();
     await page.locator("#messages tbody input").nth(1).uncheck();
     await press(page, "Delete selected");
-    await press(page, "Delete 2?");
+    await page.getByRole("heading", { name: "Delete 2 messages?" }).waitFor();
+    await confirm(page, "Delete");
     await page.getByText("2 messages deleted.").waitFor();
     const left = peek("weeds");
     assert.deepEqual(
@@ -321,7 +312,7 @@ describe("queues", () => {
     );
     await page.getByLabel("Queue or message id").fill(left[0].id);
     await press(page, "Delete");
-    await press(page, "Delete it?");
+    await confirm(page, "Delete");
     await page.locator("#life", { hasText: "Deleted by an operator" }).waitFor();
     await close(page);
   });

@@ -10,6 +10,23 @@ async function sns(cluster, Action, parameters) {
   return { ok: response.ok, text: await response.text() };
 }
 
+// Creates a topic to which a queue subscribes, with these attributes of the subscription. Returns its ARN.
+async function subscribedTopic(cluster, Name, queue, attributes = {}) {
+  const entries = (all) =>
+    Object.fromEntries(
+      Object.entries(all).flatMap(([key, value], at) => [
+        [`Attributes.entry.${at + 1}.key`, key],
+        [`Attributes.entry.${at + 1}.value`, value],
+      ]),
+    );
+  const fifo = Name.endsWith(".fifo") ? { FifoTopic: "true" } : {};
+  await sns(cluster, "CreateTopic", { Name, ...entries(fifo) });
+  const TopicArn = `arn:aws:sns:us-east-1:000000000000:${Name}`;
+  const Endpoint = `arn:aws:sqs:us-east-1:000000000000:${queue}`;
+  await sns(cluster, "Subscribe", { TopicArn, Protocol: "sqs", Endpoint, ...entries(attributes) });
+  return TopicArn;
+}
+
 // Returns the id of one of its dead letters.
 async function openShop(cluster) {
   const order = (number) => ({
@@ -104,4 +121,4 @@ async function trade(cluster, seconds) {
   ]);
 }
 
-module.exports = { openShop, sns, TOPIC, trade };
+module.exports = { openShop, sns, subscribedTopic, TOPIC, trade };

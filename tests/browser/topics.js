@@ -56,7 +56,8 @@ describe("topics", () => {
     const held = (queue) =>
       JSON.parse(cluster.zonemq("peek", queue, "--json")).messages.map(({ body }) => body);
     assert.deepEqual([held("audit"), held("billing")], [[HOSTILE], []]);
-    for (const _ of [1, 2]) await row("gone").getByRole("button").click();
+    await row("gone").getByRole("button").click();
+    await page.getByRole("dialog").getByRole("button", { name: "Unsubscribe" }).click();
     await row("gone").waitFor({ state: "detached" });
     assert.equal(await page.locator("img").count(), 0);
     await cluster.close(page, 404);

@@ -26,6 +26,12 @@ pub struct FunctionState {
     pub paused: Option<String>,
     /// The error of its last call, if that has failed.
     pub failing: Option<String>,
+    /// The number of its failed calls since its trigger started.
+    #[serde(default)]
+    pub failed_calls: u64,
+    /// The error of its last failed call, if that was within the last minute. It stays after a success.
+    #[serde(default)]
+    pub recent_error: Option<String>,
 }
 
 /// A call in which messages have failed.

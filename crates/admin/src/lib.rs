@@ -9,3 +9,4 @@ pub mod prediction;
 pub mod refusals;
 pub mod requests;
 pub mod responses;
+pub mod stopped_nodes;

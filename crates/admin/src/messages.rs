@@ -7,8 +7,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// The most by which the time of a failed call is too early. It is measured on other clocks than that of its receive.
+const FAILURE_SKEW_MILLIS: u64 = 1000;
+
 /// Something that happened to a message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimelineEvent {
     pub at_millis: u64,
     /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed` for a call of a function; `published`, and
@@ -16,6 +19,15 @@ pub struct TimelineEvent {
     pub event: String,
     /// The queue that held the message, or that of the subscriber. Empty for `published`.
     pub queue: String,
+    /// The ARN of that queue, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue_arn: Option<String>,
+    /// Whether a `sent` or `published` repeated an earlier one, and was dropped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_duplicate: bool,
+    /// Whether a `copied` went to the dead-letter queue of the subscription.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dead_letter: bool,
     /// The event in a sentence.
     pub says: String,
     /// The id that the message has had since then, or had before, if it is another one.
@@ -38,7 +50,28 @@ impl TimelineEvent {
             life.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
         }
         life.sort_by_key(|it| (it.at_millis, it.event != TimelineEvent::PUBLISHED));
+        TimelineEvent::put_failures_after_receives(&mut life);
         life
+    }
+
+    /// Each failed call follows a receive of its own.
+    fn put_failures_after_receives(life: &mut [TimelineEvent]) {
+        let (mut at, mut is_delivered) = (0, false);
+        while let Some(event) = life.get(at) {
+            let is_its_receive = |it: &TimelineEvent| {
+                it.event == "received" && it.at_millis <= event.at_millis + FAILURE_SKEW_MILLIS
+            };
+            if event.event != TimelineEvent::FAILED {
+                is_delivered |= event.event == "received";
+            } else if !std::mem::take(&mut is_delivered)
+                && let Some(later) = life[at..].iter().position(is_its_receive)
+            {
+                life[at].at_millis = life[at + later].at_millis;
+                life[at..=at + later].rotate_left(1);
+                continue;
+            }
+            at += 1;
+        }
     }
 
     /// The beginning of a message that was sent before its events were recorded.
@@ -48,7 +81,7 @@ impl TimelineEvent {
             event: "sent".to_owned(),
             queue: queue.to_owned(),
             says: format!("sent to {queue}"),
-            other_id: None,
+            ..TimelineEvent::default()
         }
     }
 }
@@ -93,12 +126,54 @@ pub struct Peeked {
     pub searched: usize,
     /// The place of the last of them: `after=N` continues from there.
     pub last: Option<u64>,
+    /// Figures that reach beyond this page. Present for a search, and for a FIFO queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tally: Option<Tally>,
     /// Messages that wait between two queue groups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub in_channels: Option<Vec<ChannelMessage>>,
     /// Why messages may be missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
+}
+
+/// Counts of the messages of a queue, from the beginning of a page on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tally {
+    /// The number of messages that the counts cover.
+    pub messages: usize,
+    /// Whether no message follows these.
+    pub is_complete: bool,
+    /// For a search: how many of them match.
+    pub matching: usize,
+    /// Without a search: the first of their message groups.
+    pub message_groups: Vec<MessageGroup>,
+    /// The number of further groups.
+    pub more_groups: usize,
+}
+
+impl Tally {
+    /// Adds the counts of the next partition. A message group is in only one.
+    pub fn add(&mut self, next: Tally) {
+        self.messages += next.messages;
+        self.is_complete &= next.is_complete;
+        self.matching += next.matching;
+        self.message_groups.extend(next.message_groups);
+        self.more_groups += next.more_groups;
+    }
+}
+
+/// A message group of a FIFO queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageGroup {
+    pub name: String,
+    /// The id of its first message.
+    pub first: String,
+    pub messages: usize,
+    /// The ids of its messages in flight.
+    pub in_flight: Vec<String>,
+    /// When the last of their visibility timeouts ends.
+    pub locked_until_millis: Option<u64>,
 }
 
 /// A message with its content.
@@ -217,4 +292,33 @@ pub struct CloudEvent {
     pub r#type: Option<String>,
     pub correlationid: Option<String>,
     pub causationid: Option<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_call_follows_its_receive_although_its_clock_is_early() {
+        let life = [
+            (0, "sent"),
+            (10, "received"),
+            (1010, "returned"),
+            (1010, "received"),
+            (8, "failed"),
+            (1007, "failed"),
+        ];
+        let life = life.map(|(at_millis, event)| TimelineEvent {
+            at_millis,
+            event: event.to_owned(),
+            ..TimelineEvent::default()
+        });
+        let merged = TimelineEvent::merged(life.to_vec(), None);
+        let events: Vec<&str> = merged.iter().map(|it| it.event.as_str()).collect();
+        assert_eq!(
+            events.join(" "),
+            "sent received failed returned received failed"
+        );
+        assert!(merged.is_sorted_by_key(|it| it.at_millis));
+    }
 }

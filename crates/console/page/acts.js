@@ -2,7 +2,7 @@
 
 import { isolated, undo } from "./breaking.js";
 import { leader } from "./cluster.js";
-import { NoAnswer } from "./sqs.js";
+import { NoAnswer } from "./requests.js";
 
 // How long anything but a send may take, beside what it waits for.
 const WITHIN_MILLIS = 10_000;

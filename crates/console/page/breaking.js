@@ -1,12 +1,16 @@
 // Breaks things on purpose and mends them, on all nodes at once.
 
-import { cluster } from "./cluster.js";
+import { cluster, stops } from "./cluster.js";
+import { postOf, request } from "./requests.js";
 
 const ALL = "/console/faults";
 
 export const HELD = { passage: "held" };
 
-export const both = (a, b, rule) => [{ on: "link", from: a, to: b, rule }, { on: "link", from: b, to: a, rule }];
+export const both = (a, b, rule) => [
+  { on: "link", from: a, to: b, rule },
+  { on: "link", from: b, to: a, rule },
+];
 
 // All links of a node.
 export function isolated(node) {
@@ -14,20 +18,19 @@ export function isolated(node) {
   return others.flatMap((other) => both(node, other, HELD));
 }
 
-// The number of what was broken or mended, whether any node accepted it, and why some nodes did not hear of it.
+// The number of what was broken or mended, and why some nodes did not hear of it. A node that a fault has stopped needs no
+// explanation.
 async function tellAll(method, path, body) {
-  const answer = await fetch(path, {
-    method,
-    headers: body === undefined ? {} : { "Content-Type": "application/json" },
-    body: body === undefined ? undefined : JSON.stringify(body),
-  });
-  if (!answer.ok) throw new Error(await answer.text());
-  const { number, nodes } = await answer.json();
-  return { number, isAccepted: nodes.some((node) => node.done), missed: nodes.filter((node) => !node.done).map((node) => `n${node.id}: ${node.why}`) };
+  const options = { ...(body !== undefined && postOf(body)), method, changes: true };
+  const { number, nodes } = await (await request(path, options)).json();
+  const isStopped = (id) => stops().some((fault) => fault.nodes.includes(id));
+  const missed = nodes.filter(({ id, done }) => !done && !isStopped(id));
+  return { number, missed: missed.map(({ id, why }) => `n${id}: ${why}`) };
 }
 
 // { words, effects }, which ends by itself after so many milliseconds, if it is not undone.
-export const breakIt = (fault, left) => tellAll("POST", ALL, { number: 0, left_millis: left, ...fault });
+export const breakIt = (fault, left) =>
+  tellAll("POST", ALL, { number: 0, left_millis: left, ...fault });
 
 export const undo = (number) => tellAll("DELETE", `${ALL}/${number}`);
 

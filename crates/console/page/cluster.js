@@ -1,8 +1,12 @@
 // What is known of the cluster: the latest picture, and what followed from those before it.
 
+import { get, Poll } from "./requests.js";
+
+const FOLLOW_MILLIS = 500;
+
 export const cluster = {
-  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], diagnosis, description,
-  // memory_warnings }.
+  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], stopped, diagnosis,
+  // description, memory_warnings }.
   picture: null,
   connected: false,
 };
@@ -96,6 +100,12 @@ export function faults() {
   return [...known.values()].sort((a, b) => a.number - b.number);
 }
 
+// The faults that have killed or paused nodes: { number, words, how, nodes, until_unix_millis }.
+export const stops = () => cluster.picture?.stopped ?? [];
+
+// The faults of both kinds. Only the first has `effects`, and only the second `nodes`.
+export const allFaults = () => [...faults(), ...stops()].sort((a, b) => a.number - b.number);
+
 const isSlow = (rule) =>
   (rule.latency_millis ?? 0) + (rule.jitter_millis ?? 0) + (rule.loss ?? 0) > 0 ||
   rule.bytes_per_second !== undefined;
@@ -124,6 +134,18 @@ function tell() {
 // How much is told: "nodes", or also the last entries of their logs.
 let detail = null;
 let events = null;
+// Whether the picture comes from the latest stream.
+let isCurrent = false;
+
+const servingNode = new Poll(
+  FOLLOW_MILLIS,
+  () => get("/admin/status"),
+  ({ id }) => isCurrent && id !== cluster.picture.from && connect(),
+  () => {},
+);
+
+// A stream stays with a node that is cut off, while the regional address leads new requests to another one.
+export const followAddress = () => servingNode.whenDue();
 
 // Follows the cluster from now on, with as much detail as is shown.
 export function follow(wanted) {
@@ -135,10 +157,10 @@ export function follow(wanted) {
 function connect() {
   events?.close();
   const mine = new EventSource(`/console/events?detail=${detail}`);
-  events = mine;
+  [events, isCurrent] = [mine, false];
   mine.addEventListener("message", (event) => {
     cluster.picture = JSON.parse(event.data);
-    cluster.connected = true;
+    [cluster.connected, isCurrent] = [true, true];
     tell();
   });
   // At the regional address another node answers at once, and the browser would wait for seconds.

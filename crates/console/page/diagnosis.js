@@ -1,6 +1,6 @@
 // The diagnosis of `zonemq status`, as a notice.
 
-import { cluster, faults, groups, isSharded, names, own, replicaOf } from "./cluster.js";
+import { allFaults, cluster, groups, isSharded, names, own, replicaOf } from "./cluster.js";
 import { element } from "./elements.js";
 
 const MOST_NAMES = 12;
@@ -9,7 +9,8 @@ export const serves = ({ state }) => state === "available" || state === "degrade
 
 export const groupName = (group) => (group === 0 ? "Cluster data" : `Group ${group}`);
 
-export const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
+export const sentence = (words) =>
+  `${words.charAt(0).toUpperCase()}${words.slice(1)}${/[.?]$/.test(words) ? "" : "."}`;
 
 // "available", "degraded" or "down".
 export function severity() {
@@ -61,6 +62,9 @@ function reaches(group) {
   return leader !== null;
 }
 
+// Whether the node that serves this page lacks the leader of any group.
+export const isCutOff = () => groups().some(({ group }) => !reaches(group));
+
 // Whether requests from this page to a group fail.
 export const isOut = (number) =>
   groups()[number] !== undefined && !(serves(groups()[number]) && reaches(number));
@@ -92,15 +96,12 @@ export function drawDiagnosis(notice) {
   const { memory_warnings: memory } = cluster.picture;
   if (memory.length > 0) others.unshift(memory.join(" "));
   if (groups().some((group) => serves(group) && !reaches(group.group))) others.push(cutOff());
-  if (faults().length > 0)
+  if (allFaults().length > 0)
     others.push(
-      `Active faults: ${faults()
+      `Active faults: ${allFaults()
         .map(({ words }) => words)
         .join("; ")}. \`zonemq fault heal\` ends them.`,
     );
-  // No node knows of a fault that has stopped a process.
-  if (cluster.picture.diagnosis.silent.length > 0 && own()?.faults_enabled)
-    others.unshift("If this is an injected fault, run `zonemq fault heal`.");
   notice.className = `notice ${severity()}`;
   fill(notice, summary, causes(), others);
 }

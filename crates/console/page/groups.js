@@ -1,27 +1,31 @@
 // The message groups of a FIFO queue: whose turn it is in each, and who holds it locked.
 
-import { byId, cells, element, keep, visible } from "./elements.js";
+import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { duration } from "./times.js";
 
-// Of messages in their order.
-function grouped(messages) {
-  const groups = new Map();
-  for (const message of messages) {
-    const known = groups.get(message.message_group) ?? { name: message.message_group, head: message, holders: [], count: 0 };
-    known.count += 1;
-    if (message.state === "in_flight") known.holders.push(message);
-    groups.set(message.message_group, known);
-  }
-  return [...groups.values()];
-}
+/** @param {string} id */
+const shortId = (id) => id.slice(0, 8);
 
-export function showGroups(messages, now) {
-  const groups = messages.some((message) => message.sequence_number !== null) ? grouped(messages) : [];
-  byId("groups").hidden = groups.length === 0;
-  keep(byId("groups").tBodies[0], groups, (group) => group.name, () => element("tr"), (row, { name, head, holders, count }) => {
-    const until = Math.max(...holders.map((message) => message.until_millis));
-    const lock = holders.length === 0 ? "free"
-      : `locked for ${duration(Math.max(0, until - now) / 1000)} more by the receiver of ${holders.map((message) => message.id.slice(0, 8)).join(", ")}`;
-    cells(row, [visible(name ?? ""), head.id.slice(0, 8), lock, { text: String(count), class: "number" }]);
-  });
+/** @type {(tally: Record<string, any> | undefined, now: number) => void} The tally is that of a page of messages. */
+export function showGroups(tally, now) {
+  const { message_groups: groups = [], more_groups: more, messages } = tally ?? {};
+  const table = byId("groups");
+  table.hidden = groups.length === 0;
+  if (table.hidden) return;
+  const listed = more > 0 ? `: ${groups.length} of ${groups.length + more}` : "";
+  const among = tally.is_complete ? "" : ` among ${messages.toLocaleString("en")} of the messages`;
+  say(table.caption, `Message groups${listed}${among}`);
+  keep(
+    table.tBodies[0],
+    groups,
+    (group) => group.name,
+    () => element("tr"),
+    (row, { name, first, messages: count, in_flight: held, locked_until_millis: until }) => {
+      const lock =
+        held.length === 0
+          ? "free"
+          : `locked for ${duration((until - now) / 1000)} more by the receiver of ${held.map(shortId).join(", ")}`;
+      cells(row, [visible(name), shortId(first), lock, { text: String(count), class: "number" }]);
+    },
+  );
 }

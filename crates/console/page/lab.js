@@ -1,51 +1,47 @@
 // Injects faults on all nodes at once, and undoes them. Beside each fault stands what would follow from it.
 
+import { Actions } from "./actions.js";
 import { breakIt, healAll, undo } from "./breaking.js";
-import { cluster, faults, isSharded, leader, own } from "./cluster.js";
+import { allFaults, cluster, isSharded, leader, own, stops } from "./cluster.js";
+import { button } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
+import { foretold, knownFaults } from "./fault_history.js";
 import { targets } from "./lab_faults.js";
 import { drawLoad } from "./load.js";
 import { contentsOf, drawMap } from "./map.js";
-import { difference, leaders, outcome, predict } from "./outlook.js";
+import { availability, leaders, predict, situation } from "./outlook.js";
 import { drawPresent } from "./present.js";
+import { duration } from "./times.js";
 
 const form = byId("lab-options").elements;
+const actions = new Actions(byId("lab-said"), {
+  refresh: () => byId("lab-said").scrollIntoView({ block: "nearest" }),
+});
 
 // What the shown predictions depend on.
 let predictedFor = "";
-// The leaders before the last fault.
-let before = null;
 
-// Returns whether any node has accepted the request.
-async function tell(request, done) {
-  try {
-    const { isAccepted, missed } = await request;
-    say(
-      byId("lab-said"),
-      missed.length === 0 ? done : missed.join("; "),
-      missed.length === 0 ? "quiet" : "bad",
-    );
-    return isAccepted;
-  } catch (error) {
-    say(byId("lab-said"), error.message, "bad");
-    return false;
-  }
+/** Fails unless all running nodes have accepted a change.
+ * @type {(change: Promise<{ missed: string[] }>, done: string) => Promise<string>} */
+async function onAllNodes(change, done) {
+  const { missed } = await change;
+  if (missed.length > 0) throw new Error(missed.join("; "));
+  return done;
 }
 
-async function inject({ words, effects }) {
-  const left = form.left.value === "" ? null : Number(form.left.value);
-  const predicted = await Promise.all([predict([]), predict(effects)]).then(
-    ([now, after]) => difference(now, after),
-    (error) => error.message,
-  );
-  say(byId("predicted"), predicted);
-  before = leaders();
-  const isApplied = await tell(breakIt({ words, effects }, left), "Fault applied.");
-  if (!isApplied) before = null;
-  drawFaults();
-  // Not the whole card: it repeats the prediction, which can be too long for the window.
-  byId(isApplied ? "observed" : "lab-said").scrollIntoView({ block: "nearest" });
-}
+const inject = ({ words, effects }) =>
+  actions.run(words, async () => {
+    const left = form.left.value === "" ? null : Number(form.left.value);
+    foretold.set(words, (await predict(situation(), [{ effects }]))[0]);
+    return onAllNodes(breakIt({ words, effects }, left), "Fault applied.");
+  });
+
+const heal = () =>
+  actions.run("heal", () => {
+    const left = stops().map(({ words }) => words);
+    const rest = `Still active: ${left.join("; ")}. A page cannot start a process, so run zonemq fault heal.`;
+    return onAllNodes(healAll(), left.length === 0 ? "All faults undone." : rest);
+  });
 
 const makeAct = () =>
   element("li", {}, element("button", { type: "button" }), element("span", { class: "quiet" }));
@@ -58,7 +54,7 @@ async function drawActs(target) {
     leaders(),
     queues,
     cluster.picture.diagnosis.silent,
-    faults().map(({ number }) => number),
+    allFaults().map(({ number }) => number),
   ]);
   if (basis === predictedFor) return;
   predictedFor = basis;
@@ -72,12 +68,7 @@ async function drawActs(target) {
       item.firstElementChild.onclick = () => inject(fault);
     },
   );
-  const texts = await Promise.all(
-    [[], ...possible.map(({ effects }) => effects)].map(predict),
-  ).then(
-    ([now, ...all]) => all.map((after) => difference(now, after)),
-    (error) => [error.message],
-  );
+  const texts = await predict(situation(), possible);
   if (predictedFor !== basis) return;
   for (const [place, text] of texts.entries())
     say(byId("lab-acts").children[place].lastElementChild, text);
@@ -100,36 +91,60 @@ function drawTarget() {
   drawActs(target);
 }
 
-function drawFaults() {
-  const active = faults();
-  byId("no-faults").hidden = active.length > 0;
-  const make = ({ number }) =>
+/** @param {import("./fault_history.js").KnownFault} known */
+function makeFault({ fault: { number, words, nodes } }) {
+  const undoIt = () => actions.run(number, () => onAllNodes(undo(number), "Fault undone."));
+  const end =
+    nodes === undefined
+      ? button("Undo", undoIt, "plain end")
+      : element("code", { class: "quiet end" }, `zonemq fault undo ${number}`);
+  return element(
+    "li",
+    {},
     element(
-      "li",
+      "div",
       { class: "row" },
-      element("span"),
+      element("b", {}, words),
       element("span", { class: "quiet" }),
-      element(
-        "button",
-        { type: "button", class: "plain end", click: () => tell(undo(number), "Fault undone.") },
-        "Undo",
-      ),
-    );
-  keep(
-    byId("faults"),
-    active,
-    (fault) => fault.number,
-    make,
-    (item, { words, left_millis: left, on }) => {
-      say(item.children[0], words);
-      say(
-        item.children[1],
-        `${left ? `${Math.ceil(left / 1000)} s left` : "until undone"}, on ${on.length} of ${cluster.picture.nodes.length} nodes`,
-      );
-    },
+      end,
+    ),
+    element("p", { class: "observed", role: "status" }),
+    element("p", { class: "outage" }),
+    element("p", { class: "predicted quiet" }),
   );
-  byId("outcome").hidden = before === null;
-  if (before !== null) say(byId("observed"), outcome(before));
+}
+
+/** @param {import("./fault_history.js").KnownFault} known */
+function lengthOf({ fault, from, to, leaders: before }) {
+  if (to !== null) return before ? `ended after ${duration((to - from) / 1000)}` : "ended";
+  const left = fault.until_unix_millis ? fault.until_unix_millis - Date.now() : fault.left_millis;
+  const time = left ? `${Math.max(0, Math.ceil(left / 1000))} s left` : "until undone";
+  return fault.on
+    ? `${time}, on ${fault.on.length} of ${cluster.picture.nodes.length} nodes`
+    : time;
+}
+
+/** @type {(item: Element, known: import("./fault_history.js").KnownFault) => void} */
+function drawFault(item, known) {
+  const [head, observed, outage, predicted] = item.children;
+  const [{ millis, words }, hasEnded] = [known.outage, known.to !== null];
+  say(head.children[1], lengthOf(known));
+  head.lastElementChild.toggleAttribute("hidden", hasEnded);
+  say(observed, hasEnded ? `Afterwards: ${known.observed}` : known.observed);
+  const isOver = millis > 0 && (hasEnded || words !== availability());
+  say(outage, isOver ? `Meanwhile, for ${(millis / 1000).toFixed(1)} s: ${words}` : "");
+  say(predicted, known.predicted && `Predicted: ${known.predicted}`);
+}
+
+function drawFaults() {
+  const { active = [], ended = [] } = Object.groupBy(knownFaults.toReversed(), ({ to }) =>
+    to === null ? "active" : "ended",
+  );
+  const keyOf = ({ key, from }) => `${from} ${key}`;
+  keep(byId("faults"), active, keyOf, makeFault, drawFault);
+  keep(byId("ended-faults"), ended, keyOf, makeFault, drawFault);
+  byId("no-faults").hidden = active.length > 0;
+  byId("ended").hidden = ended.length === 0;
 }
 
 function draw() {
@@ -143,7 +158,7 @@ function draw() {
   drawLoad();
 }
 
-byId("heal").addEventListener("click", () => tell(healAll(), "All faults undone."));
+byId("heal").addEventListener("click", heal);
 byId("lab-options").addEventListener("change", draw);
 byId("lab-on").firstElementChild.addEventListener("click", (event) => {
   const { node, link, zone, group } =

@@ -4,9 +4,9 @@
 import { cluster, faults, leader, seen } from "./cluster.js";
 import { byId, say } from "./elements.js";
 import { drawLoadChart } from "./load_chart.js";
-import { get } from "./requests.js";
+import { NoAnswer, get } from "./requests.js";
 import { removeAbandoned, scratchPrefix } from "./scratch_queues.js";
-import { NoAnswer, deleteAtOnce, sqs, sqsAt } from "./sqs.js";
+import { deleteAtOnce, sqs, sqsAt } from "./sqs.js";
 
 // A browser opens six connections to a node. While the senders of all groups and the receiver wait for a broken
 // cluster, some must remain for the event stream, and to undo the fault.
@@ -51,6 +51,7 @@ class Load {
     this.unanswered = 0;
     // When sends were acknowledged lately.
     this.times = [];
+    this.began = Date.now();
     this.lastAcknowledged = performance.now();
     this.longestGap = 0;
     this.hasEnded = false;
@@ -184,7 +185,7 @@ export function drawLoad() {
   seenAt = performance.now();
   // It runs from the start, unless somebody has stopped it.
   if (isBack && (load === null || load.hasEnded)) start();
-  drawLoadChart(load.times);
+  drawLoadChart(load);
   const runs = !load.hasEnded;
   say(byId("load-said"), state());
   byId("load-start").disabled = runs;

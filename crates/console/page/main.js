@@ -1,8 +1,8 @@
 // Which view is shown, and when it is drawn.
 
-import { cluster, follow, isSharded, own, whenChanged } from "./cluster.js";
+import { cluster, follow, followAddress, isSharded, own, whenChanged } from "./cluster.js";
 import { clusterView } from "./cluster_view.js";
-import { severity } from "./diagnosis.js";
+import { isCutOff, severity } from "./diagnosis.js";
 import { byId, say } from "./elements.js";
 import { noteTerms } from "./terms.js";
 
@@ -74,6 +74,7 @@ function draw() {
   waits = false;
   drawState();
   if (cluster.picture === null) return;
+  if (isCutOff()) followAddress();
   for (const part of document.querySelectorAll("[data-changes]"))
     part.toggleAttribute("hidden", !own()?.faults_enabled);
   for (const part of document.querySelectorAll("[data-groups]"))

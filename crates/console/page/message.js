@@ -1,10 +1,12 @@
 // One message, at the side of its queue: its content, what can be done with it, and its history.
 
-import { attempt, button, copyButton, drawFacts, sureButton } from "./controls.js";
+import { Actions } from "./actions.js";
+import { button, copyButton, drawFacts } from "./controls.js";
 import { byId, element, keep, say, visible } from "./elements.js";
-import { askToEdit, deleteMessages, redriveMessages } from "./message_actions.js";
+import { askToDelete, askToEdit, redriveMessages, traceOf } from "./message_actions.js";
 import { lookAgain, stateOf } from "./messages.js";
-import { get, Poll } from "./requests.js";
+import { addressOfQueue, fullName, linkTo, queueOfArn } from "./queue_address.js";
+import { Poll } from "./requests.js";
 import { clock } from "./times.js";
 
 const LOOK_MILLIS = 1000;
@@ -15,7 +17,7 @@ let id = null;
 // The address of the queue beside it, and what the node has reported of that queue.
 let address = null;
 let queue = null;
-// The message with its content, and the name of the queue that holds it.
+// The message with its content, and the queue that holds it: { name, region, account }.
 let message = null;
 let holder = null;
 
@@ -106,7 +108,7 @@ function drawLife(life, now, group) {
   // Only the group of the queue that holds it now is known.
   const first = life.find(
     ({ at_millis: at, queue: name }) =>
-      group !== undefined && (group === 0 || name === holder) && now - at <= REPLAY_MILLIS,
+      group !== undefined && (group === 0 || name === holder?.name) && now - at <= REPLAY_MILLIS,
   );
   Object.assign(byId("life-replay"), {
     hidden: first === undefined,
@@ -130,18 +132,28 @@ function onNode({ id: node, zone, why, trace }) {
   ];
 }
 
+const isBesideItsQueue = () =>
+  holder !== null && queue !== null && addressOfQueue(holder) === addressOfQueue(queue);
+
 // Where the message is, as parts of a sentence. With queue groups, each node knows only some of the queues.
 function whereabouts(traces, { life, nodes }) {
   const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
   const [copies, awaited] = [named("copies"), named("on_its_way_to")];
   const way = awaited.length > 0 ? ` It is on its way to ${awaited.join(", ")}.` : "";
-  if (holder !== null)
-    return address?.split("/").at(-1) === holder
+  if (message !== null)
+    return holder === null || queue === null || isBesideItsQueue()
       ? []
-      : ["It is in ", element("a", { href: `#queue=${holder}&message=${id}` }, holder), " now."];
+      : ["It is in ", element("a", { href: linkTo(holder, id) }, fullName(holder)), " now."];
   if (copies.length > 0)
     return [
       `It was published to a topic. Queues that still hold a copy: ${copies.join(", ")}.${way}`,
+    ];
+  const moved = life.findLast((it) => it.event === "moved");
+  if (moved?.other_id !== undefined && moved === life.at(-1) && life.length > 1)
+    return [
+      "It was redriven, and has ",
+      element("a", { href: `#message=${moved.other_id}` }, "a new id"),
+      ".",
     ];
   if (traces.length < nodes.length) return [`It is in no queue on the nodes that respond.${way}`];
   return [
@@ -154,18 +166,15 @@ function whereabouts(traces, { life, nodes }) {
 function show(found) {
   const traces = found.nodes.map((node) => node.trace).filter((trace) => trace !== null);
   const now = Math.max(...traces.map((trace) => trace.now_millis));
-  // A node that is behind may still have it where it was.
-  const latest = traces
-    .filter((trace) => trace.message !== null)
-    .sort((a, b) => (b.group === a.group ? b.applied_index - a.applied_index : 0))[0];
-  [message, holder] = [found.message, found.message === null ? null : (latest?.queue ?? null)];
-  if (address === null && holder !== null) location.replace(`#queue=${holder}&message=${id}`);
+  message = found.message;
+  holder = message?.queue_arn === undefined ? null : queueOfArn(message.queue_arn);
+  if (address === null && holder !== null) location.replace(linkTo(holder, id));
   const where = element("p", {}, ...whereabouts(traces, found));
   if (byId("found").textContent !== where.textContent)
     byId("found").replaceChildren(...where.childNodes);
   byId("found").className = "";
   drawContent(now);
-  drawLife(found.life, now, (latest ?? traces.find((trace) => trace.entry !== null))?.group);
+  drawLife(found.life, now, (message ?? traces.find((trace) => trace.entry !== null))?.group);
   say(
     byId("life-reach"),
     found.life_since_millis === null
@@ -184,7 +193,7 @@ function clear() {
 
 const trace = new Poll(
   LOOK_MILLIS,
-  () => get(`/console/messages/${encodeURIComponent(id)}`),
+  () => traceOf(id),
   show,
   (error) => {
     clear();
@@ -201,7 +210,7 @@ export function showMessage(wanted, queueAddress) {
   byId("message-close").href = address === null ? "#queues" : `#queue=${address}`;
   if (id === before) return;
   clear();
-  say(byId("message-said"), "");
+  actions.clear();
   say(byId("message-id"), `${id?.slice(0, 8)}…`);
   if (id !== null) byId("message-title").focus({ preventScroll: true });
   else if (hadFocus)
@@ -210,20 +219,17 @@ export function showMessage(wanted, queueAddress) {
       ?.focus();
 }
 
-const act = (work) =>
-  attempt(byId("message-said"), work).then(() => {
+const actions = new Actions(byId("message-said"), {
+  refresh() {
     if (id !== null) trace.now();
     lookAgain();
-  });
-const redrive = button("Redrive", () => act(() => redriveMessages(queue, [id])));
+  },
+});
+const redrive = button("Redrive", () => actions.run("redrive", () => redriveMessages(queue, [id])));
 const edit = button("Edit and send", () =>
-  act(() => askToEdit(queue, message, (result) => act(() => result))),
+  actions.run("edit", () => askToEdit(actions, queue, message)),
 );
-const remove = sureButton(
-  "Delete",
-  () => "Delete it?",
-  () => act(() => deleteMessages(queue, [id])),
-);
+const remove = button("Delete", () => askToDelete(actions, queue, [id]), "danger");
 byId("show-envelope").addEventListener("change", () => trace.now());
 byId("message-actions").append(redrive, edit, remove);
 byId("message-id").after(copyButton("Copy id", () => id));
@@ -236,7 +242,7 @@ export function drawMessage(shownQueue) {
   queue = shownQueue;
   if (id === null) return;
   trace.whenDue();
-  const canChange = message !== null && queue?.name === holder && byId("queue-outage").hidden;
+  const canChange = isBesideItsQueue() && byId("queue-outage").hidden;
   redrive.hidden = !canChange || message.dead_letter_source === null;
   edit.hidden = !canChange || message.body === null;
   remove.hidden = !canChange;

@@ -1,18 +1,37 @@
 // What can be done with messages. Each action results in a sentence, as a text or in parts.
 
-import { ask } from "./controls.js";
 import { element } from "./elements.js";
 import { MessageFields, valueName } from "./message_fields.js";
-import { linkTo, pathOf } from "./queue_address.js";
-import { post, request } from "./requests.js";
+import { fullName, linkTo, pathOf } from "./queue_address.js";
+import { get, post, request } from "./requests.js";
 import { addressOf, sqs } from "./sqs.js";
 
 const share = (done, { length }) =>
   `${done === length ? "" : `${done} of `}${length} ${length === 1 ? "message" : "messages"}`;
 
-export async function deleteMessages(queue, messages) {
-  const { deleted } = await post(pathOf(queue, "/delete"), { messages });
-  return `${share(deleted, messages)} deleted${deleted < messages.length ? ": the others had left the queue" : ""}.`;
+/** What the nodes know of a message.
+ * @param {string} id */
+export const traceOf = (id) => get(`/console/messages/${encodeURIComponent(id)}`);
+
+/** The events of a message that was just sent or published. There are none if the nodes do not tell them.
+ * @type {(id: string) => Promise<Record<string, any>[]>} */
+const lifeOf = (id) =>
+  traceOf(id).then(
+    ({ life }) => life,
+    () => [],
+  );
+
+/** A FIFO queue or topic answers a duplicate with the id of the original, whose history then has it.
+ * @param {Record<string, any>[]} life */
+export const hasDuplicate = (life) => life.some((event) => event.is_duplicate);
+
+export function askToDelete(actions, queue, messages) {
+  const question = `Delete ${share(messages.length, messages)}?`;
+  const details = `${messages.length === 1 ? "It is" : "They are"} in ${fullName(queue)}. This cannot be undone.`;
+  actions.confirm(question, details, "Delete", async () => {
+    const { deleted } = await post(pathOf(queue, "/delete"), { messages });
+    return `${share(deleted, messages)} deleted${deleted < messages.length ? ": the others had left the queue" : ""}.`;
+  });
 }
 
 export async function redriveMessages(queue, messages) {
@@ -34,6 +53,7 @@ function inEnvelope(envelope, message) {
   return { ...message, body, attributes: [] };
 }
 
+// Resolves with a sentence, and with whether the queue has a message with this content now.
 async function send(queue, fields, envelope) {
   const { body, attributes, delay, group, deduplicationId } =
     envelope === undefined ? fields.read() : inEnvelope(envelope, fields.read());
@@ -50,17 +70,20 @@ async function send(queue, fields, envelope) {
       AWSTraceHeader: { DataType: "String", StringValue: fields.traceHeader },
     },
   });
-  return [
-    `Sent to ${queue.name} as `,
-    element("a", { class: "mono", href: linkTo(queue, MessageId) }, MessageId),
-    ".",
-  ];
+  const link = element("a", { class: "mono", href: linkTo(queue, MessageId) }, MessageId);
+  // With an id of the page's own, only an earlier attempt to send this very message can be the original.
+  const isDropped =
+    deduplicationId !== fields.newId && queue.fifo && hasDuplicate(await lifeOf(MessageId));
+  const words = isDropped
+    ? `Not sent: ${queue.name} dropped it as a duplicate of `
+    : `Sent to ${queue.name} as `;
+  return { words: [words, link, "."], isSent: !isDropped };
 }
 
-// `done` gets the result, unless the dialog is cancelled.
-export function askToSend(queue, done) {
+export function askToSend(actions, queue) {
   const fields = new MessageFields({ isFifo: queue.fifo });
-  ask(`Send to ${queue.name}`, fields.parts, "Send", async () => done(await send(queue, fields)));
+  const work = async () => (await send(queue, fields)).words;
+  actions.ask(`Send to ${fullName(queue)}`, fields.parts, "Send", work);
 }
 
 // The message with all of its body.
@@ -70,8 +93,12 @@ export async function whole(message) {
   return { ...message, body: new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes) };
 }
 
+/** @param {{ name: string }} queue */
+const hasLeft = ({ name }) =>
+  `The original has left ${name} meanwhile. If it was redriven, consumers get both it and the copy.`;
+
 // Sends a changed copy, which is a new message: a dead letter to its source queue, and any other to its own queue.
-export async function askToEdit(queue, message, done) {
+export async function askToEdit(actions, queue, message) {
   const target = { ...queue, name: message.dead_letter_source ?? queue.name };
   const fields = new MessageFields({ isFifo: queue.fifo, message: await whole(message) });
   const deletes = element("input", { type: "checkbox", checked: true });
@@ -81,25 +108,29 @@ export async function askToEdit(queue, message, done) {
     notes.push("A consumer has it now, and may process it as well.");
   if (message.envelope !== undefined)
     notes.push("The copy has the envelope of the original, but no signature.");
-  ask(
-    `Edit and send to ${target.name}`,
-    [
-      ...fields.parts,
-      element("label", { class: "row" }, deletes, choice),
-      element("p", { class: "quiet" }, notes.join(" ")),
-    ],
-    "Send",
-    async () => {
-      const sent = await send(target, fields, message.envelope);
-      if (!deletes.checked) return done([...sent, " The original is kept."]);
-      // The dialog must close now, or the copy could be sent twice.
-      const original = await post(pathOf(queue, "/delete"), { messages: [message.id] }).then(
-        ({ deleted }) =>
-          deleted === 1 ? " The original is deleted." : " The original had left the queue already.",
-        (error) =>
-          element("span", { class: "bad" }, ` The original may still be there: ${error.message}`),
+  let isWarned = false;
+  async function work() {
+    if (!isWarned && (await traceOf(message.id)).message?.queue_arn !== queue.arn) {
+      isWarned = true;
+      throw new Error(
+        `Nothing was sent. ${hasLeft(queue)} Press Send again to send the copy anyway.`,
       );
-      done([...sent, original]);
-    },
-  );
+    }
+    const { words, isSent } = await send(target, fields, message.envelope);
+    if (!deletes.checked || !isSent) return [...words, " The original is kept."];
+    const warning = (text) => element("span", { class: "bad" }, ` ${text}`);
+    // The dialog must close now, or the copy could be sent twice.
+    const original = await post(pathOf(queue, "/delete"), { messages: [message.id] }).then(
+      ({ deleted }) => (deleted === 1 ? " The original is deleted." : warning(hasLeft(queue))),
+      (error) => warning(`The original may still be there: ${error.message}`),
+    );
+    return [...words, original];
+  }
+  const parts = [
+    ...fields.parts,
+    element("label", { class: "row" }, deletes, choice),
+    element("p", { class: "quiet" }, notes.join(" ")),
+  ];
+  actions.ask(`Edit and send to ${fullName(target)}`, parts, "Send", work);
+  return undefined;
 }

@@ -93,11 +93,17 @@ export class MessageFields {
   }
 
   // Attributes are [name, type, value], with binary values in base64. Fields that are empty are undefined.
+  // Throws if a request could not carry all attributes.
   read() {
+    const attributes = [...this.#attributes].map((read) => read());
+    const twice = attributes.find(
+      ([name], at) => attributes.findIndex((it) => it[0] === name) < at,
+    );
+    if (twice !== undefined) throw new Error(`Two attributes have the name ${twice[0]}.`);
     const of = (name) => this.others[name]?.control.value || undefined;
     return {
       body: this.body.read(),
-      attributes: [...this.#attributes].map((read) => read()),
+      attributes,
       subject: of("subject"),
       delay: of("delay") && Number(of("delay")),
       group: of("group"),

@@ -1,18 +1,19 @@
 // The messages of a queue, one in each line, and those that contain a text. Looking does not receive them.
 
+import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
-import { attempt, button, sureButton } from "./controls.js";
+import { button } from "./controls.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { showGroups } from "./groups.js";
-import { deleteMessages, redriveMessages } from "./message_actions.js";
+import { askToDelete, redriveMessages } from "./message_actions.js";
 import { linkTo, pathOf } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { duration } from "./times.js";
 
 const LOOK_MILLIS = 1000;
 const PAGE = 50;
-// A FIFO queue is shown with its message groups, among as many messages as one response has.
-const FIFO_PAGE = 100;
+// A search may read many messages, so it is repeated only this often, and only if their number has changed.
+const SEARCH_MILLIS = 5000;
 const BODY_CHARACTERS = 300;
 
 const table = byId("messages");
@@ -21,8 +22,12 @@ let queue = null;
 let search = "";
 let after = null;
 let last = null;
+// The number of messages in the queue when the page was asked for.
+let countThen = 0;
 // A search that continues in the dead-letter queue.
 let continued = "";
+
+const countIn = (it) => it.visible + it.in_flight + it.delayed;
 
 const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
@@ -50,8 +55,9 @@ function drawRow(row, message, now) {
   say(
     row.cells[1].firstElementChild,
     message.body === null
-      ? message.body_problem
+      ? `No body here (${message.body_problem})`
       : visible(message.body.slice(0, BODY_CHARACTERS)).trim() || "(white space)",
+    message.body === null ? "no-body" : "",
   );
   cells(row, [
     null,
@@ -63,12 +69,21 @@ function drawRow(row, message, now) {
   ]);
 }
 
+/** @param {{ matching: number, messages: number, is_complete: boolean }} tally */
+function searchResult({ matching, messages, is_complete: isComplete }) {
+  const which = after !== null ? "the next " : isComplete ? "" : "the first ";
+  const [found, all] = [matching, messages].map((count) => count.toLocaleString("en"));
+  return `${found} of ${which}${all} messages contain it.`;
+}
+
 function drawPage(page) {
   const { messages, more, searched, now_millis: now } = page;
+  // A node of the last release counts only its page.
+  const tally = page.tally ?? { matching: messages.length, messages: searched, is_complete: !more };
   last = page.last;
   const count =
     search !== ""
-      ? `${messages.length} of ${searched} messages contain it.`
+      ? searchResult(tally)
       : messages.length === 0
         ? `No messages${page.incomplete === undefined ? "" : " in the available partitions"}.`
         : "Looking at messages does not receive them.";
@@ -81,10 +96,11 @@ function drawPage(page) {
       ? ""
       : ` This list is incomplete: it leaves out ${page.skipped_groups.length === 1 ? "the partition in group" : "the partitions in groups"} ${page.skipped_groups.join(", ")}.`;
   say(byId("messages-said"), count + channels + skipped, "");
-  byId("messages-next").hidden = !more;
-  say(byId("messages-next"), search === "" ? "Next page" : "Search further");
+  const hasNext = search === "" || tally.matching > messages.length;
+  byId("messages-next").hidden = !more || (!hasNext && tally.is_complete);
+  say(byId("messages-next"), hasNext ? "Next page" : "Search further");
   byId("messages-first").hidden = after === null;
-  showGroups(after === null && search === "" ? messages : [], now);
+  showGroups(after === null ? page.tally : undefined, now);
   table.classList.toggle(
     "no-groups",
     messages.every((it) => it.message_group === null),
@@ -104,8 +120,9 @@ function drawPage(page) {
 }
 
 function askForPage() {
+  countThen = countIn(queue);
   const parameters = {
-    limit: queue.fifo ? FIFO_PAGE : PAGE,
+    limit: PAGE,
     ...(search !== "" && { search }),
     ...(after !== null && { after }),
   };
@@ -116,34 +133,33 @@ const page = new Poll(LOOK_MILLIS, askForPage, drawPage, (error) =>
   say(byId("messages-said"), error.message, "bad"),
 );
 
-export const lookAgain = () => page.now();
+export const lookAgain = () => queue !== null && page.now();
+
+// What is done to the shown queue.
+export const queueActions = new Actions(byId("queue-said"), { refresh: lookAgain });
 
 export function showMessages(of) {
   [queue, search, continued, after, last] = [of, continued, "", null, null];
   byId("message-search").elements.text.value = search;
   table.tBodies[0].replaceChildren();
   table.hidden = true;
-  showGroups([], 0);
+  showGroups(undefined, 0);
   say(byId("messages-said"), "Looking …", "");
   lookAgain();
 }
 
-const withChosen = (action) =>
-  attempt(byId("queue-said"), () => action(queue, chosen())).then(lookAgain);
-const redrive = button("Redrive selected", () => withChosen(redriveMessages));
+const redrive = button("Redrive selected", () =>
+  queueActions.run("redrive", () => redriveMessages(queue, chosen())),
+);
 byId("chosen-actions").append(
   redrive,
-  sureButton(
-    "Delete selected",
-    () => `Delete ${chosen().length}?`,
-    () => withChosen(deleteMessages),
-  ),
+  button("Delete selected", () => askToDelete(queueActions, queue, chosen()), "danger"),
 );
 
 export function drawMessages(latest) {
   queue = latest;
-  // What a search has found stays as it is: it may read many messages.
-  if (search === "") page.whenDue();
+  page.millis = search === "" ? LOOK_MILLIS : SEARCH_MILLIS;
+  if (search === "" || countIn(queue) !== countThen) page.whenDue();
   const [link, name] = [byId("dead-letters"), queue.dead_letter_queue];
   link.hidden = name === null;
   link.href = linkTo({ ...queue, name });

@@ -1,24 +1,48 @@
 // What should follow from a fault, as the node predicts it, and what has followed.
 
-import { cluster, faults, groups, isSharded, leader, termOf, votes } from "./cluster.js";
+import { allFaults, cluster, groups, isSharded, leader, stops, termOf, votes } from "./cluster.js";
 import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
-import { post } from "./requests.js";
+import { query } from "./requests.js";
 
 const MOST_DETAILS = 2;
+const STATES = { killed: "down", paused: "paused" };
 
-// The prediction for the cluster as it is, with more effects of faults. A node that does not respond counts as down.
-export function predict(effects) {
-  return post("/console/outlook", {
-    nodes: cluster.picture.nodes.map(({ id, zone, seen }) => ({
-      id,
-      zone,
-      state: seen === null ? "down" : "running",
-      votes: votes(id),
-    })),
-    leader: leader()?.id ?? null,
-    effects: [...faults().flatMap((fault) => fault.effects), ...effects],
-  });
+/** The cluster as a prediction needs it.
+ * @typedef {{ nodes: Record<string, any>[], leader: number | null, effects: object[] }} Situation */
+
+/** A fault of links, disks or clients has `effects`, and one of processes has `nodes` and `how`.
+ * @typedef {{ effects?: object[], nodes?: number[], how?: string }} Change */
+
+/** @type {(situation: Situation, fault: Change) => Situation} */
+export const withFault = (before, { effects = [], nodes = [], how }) => ({
+  ...before,
+  nodes: before.nodes.map((it) => (nodes.includes(it.id) ? { ...it, state: STATES[how] } : it)),
+  effects: [...before.effects, ...effects],
+});
+
+/** The cluster as it is now, or as it would be without the fault with this number. A silent node counts as down.
+ * @type {(without?: number) => Situation} */
+export function situation(without) {
+  const spared = stops().find(({ number }) => number === without)?.nodes ?? [];
+  const nodes = cluster.picture.nodes.map(({ id, zone, seen }) => ({
+    id,
+    zone,
+    state: seen === null && !spared.includes(id) ? "down" : "running",
+    votes: votes(id),
+  }));
+  const others = allFaults().filter(({ number }) => number !== without);
+  return others.reduce(withFault, { nodes, leader: leader()?.id ?? null, effects: [] });
+}
+
+/** What each of these faults would change, in words.
+ * @type {(before: Situation, faults: Change[]) => Promise<string[]>} */
+export function predict(before, possible) {
+  const all = [before, ...possible.map((fault) => withFault(before, fault))];
+  return Promise.all(all.map((it) => query("/console/outlook", it))).then(
+    ([now, ...after]) => after.map((it) => difference(now, it)),
+    (error) => possible.map(() => `No prediction: ${error.message}`),
+  );
 }
 
 const listed = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;
@@ -33,7 +57,7 @@ function unavailable(numbers) {
 }
 
 // What a fault changes in a prediction. The first sentence about each group is about its majority.
-export function difference(before, after) {
+function difference(before, after) {
   const isNew = (line, old) => !old?.says.includes(line);
   if (!isSharded()) {
     const lines = isNew(after.says[0], before)
@@ -70,13 +94,16 @@ export function difference(before, after) {
 // Who leads each group now.
 export const leaders = () => groups().map(({ group, leader: id }) => ({ id, term: termOf(group) }));
 
-// The state of the cluster, compared with these earlier leaders.
+// The diagnosis, with the queues that are unavailable.
+export function availability() {
+  const stopped = groups().filter((group) => !serves(group));
+  return `${cluster.picture.description.summary}.${unavailable(stopped.map(({ group }) => group))}`;
+}
+
+// The state of the cluster, compared with these earlier leaders, if they are known.
 export function outcome(before) {
-  const now = leaders();
-  const stopped = groups()
-    .filter((group) => !serves(group))
-    .map(({ group }) => group);
-  const state = `${cluster.picture.description.summary}.${unavailable(stopped)}`;
+  const [now, state] = [leaders(), availability()];
+  if (before === undefined) return state;
   const changed = now.flatMap(({ id }, group) =>
     id !== null && id !== before[group]?.id ? [group] : [],
   );

@@ -3,8 +3,8 @@
 import { own } from "./cluster.js";
 import { drawDiagnosis, isOut, sentence, severity } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
-import { queueOfArn } from "./publish.js";
-import { linkTo } from "./queue_address.js";
+import { askForFunctions, troubleOf } from "./functions.js";
+import { linkTo, queueOfArn } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { duration, rate } from "./times.js";
 
@@ -12,8 +12,14 @@ const LOOK_MILLIS = 1000;
 const TYPING_MILLIS = 150;
 const PAGE = 50;
 const MOST_NAMES = 3;
-// Reasons that only repeat a figure of their row.
-const REPEATS_A_FIGURE = /^(\d+ in flight|just arrived|[\d.]+ are deleted per second)$/;
+// The states for the codes of those reasons that would repeat a figure or a link of their row, or lack their subject.
+const STATES = {
+  in_flight: "",
+  new: "",
+  shrinking: "",
+  dead_letters: "dead letters",
+  locked: "message groups are locked by consumers",
+};
 // The classes of a state, in the order of the rows. Queues without a consumer are normal during development.
 const LOOKS = ["bad", "warn", "quiet"];
 const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
@@ -50,6 +56,10 @@ function linksOfQueue(queue, feeders, functions) {
   return [
     ...phrase("from topic", feeders.get(queue.arn) ?? []),
     ...phrase("dead letters of", queue.dead_letter_sources),
+    ...phrase(
+      "dead letters of topic",
+      (queue.dead_letter_topics ?? []).map((it) => it.name),
+    ),
     ...phrase("to function", called),
     ...phrase("dead letters to", queue.dead_letter_queue ? [queue.dead_letter_queue] : []),
   ];
@@ -67,8 +77,9 @@ function feedersOf(topics) {
 /** @type {(queue: Record<string, any>, links: string[]) => Flow} */
 function ofQueue(queue, links) {
   const { condition, in_flight: inFlight, oldest_age_seconds: age } = queue;
-  const isHeld =
-    condition === null && queue.visible === 0 && inFlight > 0 && queue.deleted_per_second === 0;
+  const isHeld = queue.reason_code === "in_flight" && queue.deleted_per_second === 0;
+  const why = condition === "dead_letters" && queue.dead_letter_topics?.find((it) => it.reason);
+  const state = STATES[queue.reason_code] ?? queue.reason;
   const atLeast = queue.partitions?.some((it) => it.uncounted) ? "≥\u00a0" : "";
   return {
     of: queue,
@@ -82,12 +93,7 @@ function ofQueue(queue, links) {
       age === null ? "" : duration(age),
     ],
     links,
-    state: isHeld
-      ? "received, but not deleted yet"
-      : queue.reason
-          .replace(REPEATS_A_FIGURE, "")
-          .replace(/^dead letters of .*/, "dead letters")
-          .replace(/^locked/, "message groups are locked"),
+    state: isHeld ? "received, but not deleted yet" : why ? `${state}: ${why.reason}` : state,
     look: condition === null ? "quiet" : (LOOK_OF_CONDITION[condition] ?? "warn"),
   };
 }
@@ -134,7 +140,8 @@ function ofTopic(topic) {
 }
 
 /** @type {(state: Record<string, any>) => Flow} A function has a row only while it needs attention. */
-function ofFunction({ name, queue_arn: arn, paused, failing }) {
+function ofFunction(state) {
+  const { name, queue_arn: arn } = state;
   const queue = queueOfArn(arn);
   return {
     of: { ...queue, name, arn: `${arn} ${name}` },
@@ -142,7 +149,7 @@ function ofFunction({ name, queue_arn: arn, paused, failing }) {
     link: linkTo(queue),
     figures: ["", "", "", "", ""],
     links: [`from ${queue.name}`],
-    state: paused === null ? `its last call failed: ${failing}` : `paused, because ${paused}`,
+    state: troubleOf(state),
     look: "bad",
   };
 }
@@ -180,7 +187,7 @@ function show({ queues, topics, functions, search }) {
   /** @param {Record<string, any>} it */
   const isFound = ({ name }) => name.toLowerCase().includes(search);
   const found = topics.topics.filter(isFound);
-  const troubled = functions.filter(isFound).filter((it) => (it.paused ?? it.failing) !== null);
+  const troubled = functions.filter(isFound).filter((it) => troubleOf(it) !== null);
   const matching = queues.matching + found.length + troubled.length;
   const feeders = feedersOf(topics.topics);
   const listed = queues.queues.map((it) => ofQueue(it, linksOfQueue(it, feeders, functions)));
@@ -225,11 +232,10 @@ function show({ queues, topics, functions, search }) {
 
 async function ask() {
   const search = byId("overview-search").value.trim().toLowerCase();
-  const [queues, topics, { functions }] = await Promise.all([
+  const [queues, topics, functions] = await Promise.all([
     get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
     get("/admin/topics?partial=true"),
-    // The queues are of use even without their functions.
-    get("/admin/functions").catch(() => ({ functions: [] })),
+    askForFunctions(),
   ]);
   return { queues, topics, functions, search };
 }

@@ -1,19 +1,22 @@
 // Publishes a message to a topic, or only tests its filter policies, and finds out who gets the message and why.
 
+import { sentence } from "./diagnosis.js";
+import { hasDuplicate, traceOf } from "./message_actions.js";
 import { valueName } from "./message_fields.js";
-import { pathOf } from "./queue_address.js";
-import { get, post } from "./requests.js";
+import { pathOf, queueOfArn } from "./queue_address.js";
+import { get, query } from "./requests.js";
 import { sns } from "./sqs.js";
 
 // So many queues are asked whether they exist.
 const MOST_CHECKED = 20;
 
-export const ON_ITS_WAY = "On its way";
+/** The result of one subscription. "waits" is on its way.
+ * @typedef {{ words: string, outcome: "gets" | "waits" | "misses" }} Delivery */
 
-export function queueOfArn(arn) {
-  const [region, account, name] = arn.split(":").slice(3);
-  return { region, account, name };
-}
+/** @type {(words: string) => Delivery} */
+const gets = (words) => ({ words, outcome: "gets" });
+/** @type {(words: string) => Delivery} */
+const misses = (words) => ({ words, outcome: "misses" });
 
 const isMissing = (arn) =>
   get(pathOf(queueOfArn(arn))).then(
@@ -21,10 +24,9 @@ const isMissing = (arn) =>
     ({ status }) => status === 404,
   );
 
-// For the id of each subscription: [its result in words, whether that is good]. `ofMatch` gives the result for one whose
-// filter policy matches.
+// The delivery for the id of each subscription. `ofMatch` gives it for one whose filter policy matches.
 async function results({ account, region, name, subscribers }, { body, attributes }, ofMatch) {
-  const { recipients, omissions } = await post("/admin/topics/recipients", {
+  const { recipients, omissions } = await query("/admin/topics/recipients", {
     topic: { account, region, name },
     message: body,
     attributes: Object.fromEntries(attributes.map(([key, ...typed]) => [key, typed])),
@@ -33,19 +35,16 @@ async function results({ account, region, name, subscribers }, { body, attribute
   const all = subscribers.map(async (subscriber) => {
     const { id, queue_arn: arn } = subscriber;
     if (id in omissions || !recipients.includes(id))
-      return [
-        id,
-        [`No: ${omissions[id] ?? "the message does not match the filter policy"}`, false],
-      ];
+      return [id, misses(`No: ${omissions[id] ?? "the message does not match the filter policy"}`)];
     checked += 1;
     if (arn !== undefined && checked <= MOST_CHECKED && (await isMissing(arn)))
-      return [id, ["No: the queue does not exist", false]];
+      return [id, misses("No: the queue does not exist")];
     return [id, ofMatch(subscriber)];
   });
   return new Map(await Promise.all(all));
 }
 
-export const test = (topic, message) => results(topic, message, () => ["Would get it", true]);
+export const test = (topic, message) => results(topic, message, () => gets("Would get it"));
 
 // Resolves with the id of the message.
 export async function publish(topic, { body, attributes, subject, group, deduplicationId }) {
@@ -68,21 +67,19 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
   return read("MessageId");
 }
 
-// The results of a message that was published with this id. A queue has got it only if a node knows of its copy.
+// The deliveries of a message that was published with this id, or null if the topic has dropped it as a duplicate. A queue
+// has got it only if a node knows of its copy.
 export async function deliveries(topic, message, id) {
-  const traces = (await get(`/console/messages/${id}`)).nodes.map(({ trace }) => trace ?? {});
-  const has = (field, name) => traces.some((trace) => trace[field]?.includes(name));
-  const life = traces.flatMap((trace) => trace.life ?? []);
-  const eventsIn = (name) => life.filter((it) => it.queue === name).map((it) => it.event);
-  const wasCopied = (name) => eventsIn(name).some((event) => event !== "not_copied");
-  return results(topic, message, ({ protocol, endpoint }) => {
-    if (protocol !== "sqs") return ["Queued for the endpoint", true];
-    if (eventsIn(endpoint).includes("duplicate")) return ["Dropped as a duplicate", false];
-    if (has("copies", endpoint) || wasCopied(endpoint)) return ["Got it", true];
-    if (has("on_its_way_to", endpoint)) return [ON_ITS_WAY, true];
-    return [
-      "Matches, but has no copy now: a consumer has deleted it, or the queue has refused it",
-      false,
-    ];
+  const { life, nodes } = await traceOf(id);
+  if (hasDuplicate(life)) return null;
+  const isAwaitedBy = (name) => nodes.some(({ trace }) => trace?.on_its_way_to?.includes(name));
+  return results(topic, message, ({ protocol, endpoint, queue_arn: arn }) => {
+    if (protocol !== "sqs") return gets("Queued for the endpoint");
+    const own = life.find((it) => it.queue_arn === arn && !it.is_dead_letter);
+    if (own?.event === "copied") return gets("Got it");
+    if (own?.event === "duplicate") return misses("Dropped as a duplicate");
+    if (own?.event === "not_copied") return misses(sentence(own.says));
+    if (isAwaitedBy(endpoint)) return { words: "On its way", outcome: "waits" };
+    return misses("Matches, but no node that responds knows of its copy");
   });
 }

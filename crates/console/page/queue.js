@@ -2,13 +2,14 @@
 
 import { drawChart } from "./chart.js";
 import { groups, names, own } from "./cluster.js";
-import { attempt, copyButton, drawFacts, sureButton } from "./controls.js";
+import { button, copyButton, drawFacts } from "./controls.js";
 import { drawOutage, isOut, sentence } from "./diagnosis.js";
-import { byId, say } from "./elements.js";
+import { byId, element, keep, say, visible } from "./elements.js";
+import { drawFunctions } from "./functions.js";
 import { votersOf } from "./map.js";
 import { askToSend } from "./message_actions.js";
-import { drawMessages, lookAgain, showMessages } from "./messages.js";
-import { pathOf, queueAt } from "./queue_address.js";
+import { drawMessages, queueActions, showMessages } from "./messages.js";
+import { addressOfQueue, fullName, pathOf, queueAt } from "./queue_address.js";
 import { drawRedrive, showRedrive } from "./redrive.js";
 import { get, Poll } from "./requests.js";
 import { saveSettings, showSettings } from "./settings.js";
@@ -39,7 +40,25 @@ export function partitionOutage({ partitions = [] }) {
 export const countOf = ({ partitions = [] }, count) =>
   (partitions.some(({ uncounted }) => uncounted) ? "≥\u00a0" : "") + count.toLocaleString("en");
 
-const said = (work) => attempt(byId("queue-said"), work);
+/** The subscriptions whose dead letters the queue takes, each with the reason.
+ * @param {{ name: string, arn: string, reason: string | null }[]} topics */
+function drawSourceTopics(topics) {
+  const make = ({ name, arn }) =>
+    element(
+      "li",
+      {},
+      "Dead letters of a subscription to ",
+      element("a", { href: `#topic=${arn}` }, name),
+      element("span", { class: "bad" }),
+    );
+  keep(
+    byId("source-topics"),
+    topics.map((topic, at) => ({ ...topic, at })),
+    ({ arn, at }) => `${at} ${arn}`,
+    make,
+    (item, { reason }) => say(item.lastElementChild, reason ? visible(`: ${reason}.`) : ""),
+  );
+}
 
 function showReport(report) {
   const isFirst = queue === null;
@@ -59,6 +78,7 @@ function showReport(report) {
       ? `dead-letter queue of ${sources.length > 2 ? "several queues" : sources.join(", ")}`
       : "",
   );
+  drawSourceTopics(queue.dead_letter_topics ?? []);
   const age = queue.oldest_age_seconds === null ? "–" : duration(queue.oldest_age_seconds);
   const counts = [
     ...[queue.visible, queue.in_flight, queue.delayed].map((count) => countOf(queue, count)),
@@ -71,7 +91,7 @@ function showReport(report) {
   if (outage !== null)
     say(
       byId("queue-reason"),
-      sentence(queue.reason.startsWith(outage) ? queue.reason : outage),
+      sentence(queue.reason_code === "partitions_unavailable" ? queue.reason : outage),
       "notice degraded",
     );
   else say(byId("queue-reason"), isTold ? "\u00a0" : sentence(queue.reason), "quiet");
@@ -85,12 +105,7 @@ function showFailure(error) {
     return say(byId("no-queue"), `${name} cannot be shown: ${error.message}`, "notice down");
   }
   const hadFocus = byId("queue").contains(document.activeElement);
-  const gone =
-    queue !== null
-      ? `${name} is deleted.`
-      : error.message.includes("several")
-        ? sentence(error.message)
-        : `There is no queue ${name}.`;
+  const gone = queue === null ? sentence(error.message) : `${name} is deleted.`;
   showQueue(null);
   if (hadFocus) byId("view").focus();
   say(byId("no-queue"), gone, "");
@@ -182,17 +197,15 @@ function chooseTab(wanted) {
     byId(part).hidden = part !== tab;
   }
   curves.reset();
-  if (tab === "settings-tab") said(() => showSettings(queue));
+  if (tab === "settings-tab")
+    showSettings(queue).catch((error) => say(byId("queue-said"), error.message, "bad"));
 }
 
 // Shows the queue with this address, or none.
 export function showQueue(wanted) {
   if (wanted === address && wanted !== null) return;
   // The same queue has a short address and a full one.
-  const isSame =
-    wanted !== null &&
-    queue !== null &&
-    wanted === `${queue.account}/${queue.region}/${queue.name}`;
+  const isSame = queue !== null && wanted === addressOfQueue(queue);
   address = wanted;
   if (isSame) return;
   [queue, url] = [null, null];
@@ -200,7 +213,8 @@ export function showQueue(wanted) {
   curves.reset();
   showRedrive();
   byId("queue").hidden = true;
-  say(byId("queue-said"), "");
+  queueActions.clear();
+  if (wanted !== null) scrollTo(0, 0);
   say(byId("no-queue"), wanted === null ? "Select a queue." : "", "quiet");
 }
 
@@ -211,6 +225,7 @@ export function drawQueue() {
   const working = places.find((group) => !isOut(group));
   byId("send").disabled = drawOutage(byId("queue-outage"), working ?? queue.group);
   drawUrl(isOut(queue.group));
+  drawFunctions(queue);
   // A move task needs all partitions.
   drawRedrive(queue, places.some(isOut));
   if (tab === "messages-tab") drawMessages(queue);
@@ -226,26 +241,29 @@ byId("queue-tabs").addEventListener(
   "click",
   ({ target }) => target.matches("button") && chooseTab(target.getAttribute("aria-controls")),
 );
-byId("send").addEventListener("click", () =>
-  askToSend(queue, (result) => said(() => result).then(lookAgain)),
-);
+byId("send").addEventListener("click", () => askToSend(queueActions, queue));
 byId("settings").addEventListener("submit", (event) => {
   event.preventDefault();
-  const { name } = queue;
-  said(() => saveSettings(queue).then(() => `The settings of ${name} are saved.`));
+  queueActions.run("save", () => saveSettings(queue));
 });
+
+/** A button that destroys the shown queue or its messages.
+ * @type {(verb: string, operation: string, result: string) => Element} */
+const destroying = (verb, operation, result) =>
+  button(
+    verb,
+    () => {
+      const QueueUrl = addressOf(queue);
+      const count = countOf(queue, queue.visible + queue.in_flight + queue.delayed);
+      const details = `This deletes all messages of ${fullName(queue)}, which now has ${count}. It cannot be undone.`;
+      queueActions.confirm(`${verb} ${queue.name}?`, details, verb, () =>
+        sqs(operation, { QueueUrl }).then(() => result),
+      );
+    },
+    "danger",
+  );
+
 byId("queue-removal").append(
-  sureButton(
-    "Purge",
-    () => `Delete all ${queue.visible + queue.in_flight + queue.delayed} messages?`,
-    () =>
-      said(() =>
-        sqs("PurgeQueue", { QueueUrl: addressOf(queue) }).then(() => "All messages are deleted."),
-      ),
-  ),
-  sureButton(
-    "Delete queue",
-    () => `Delete ${queue.name}?`,
-    () => said(() => sqs("DeleteQueue", { QueueUrl: addressOf(queue) }).then(() => "")),
-  ),
+  destroying("Purge", "PurgeQueue", "All messages are deleted."),
+  destroying("Delete queue", "DeleteQueue", ""),
 );

@@ -8,6 +8,16 @@ export function queueAt(address) {
   return { name, region, account };
 }
 
+/** @param {string} arn */
+export function queueOfArn(arn) {
+  const [region, account, name] = arn.split(":").slice(3);
+  return { region, account, name };
+}
+
+/** A queue in a question or a title.
+ * @param {{ name: string, region: string, account: string }} queue */
+export const fullName = ({ name, region, account }) => `${name} (${region}, account ${account})`;
+
 export const linkTo = (queue, message) =>
   `#queue=${addressOfQueue(queue)}${message === undefined ? "" : `&message=${message}`}`;
 

@@ -1,6 +1,7 @@
 // The list of queues: those that need attention come first. The node filters, sorts and pages it.
 
-import { ask, field } from "./controls.js";
+import { Actions } from "./actions.js";
+import { field } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
 import { drawMessage, showMessage } from "./message.js";
 import { countOf, drawQueue, partitionOutage, shownQueue, showQueue } from "./queue.js";
@@ -118,8 +119,9 @@ byId("queue-search").addEventListener("input", ({ target }) => {
 });
 byId("queue-filter").addEventListener("change", ({ target }) => narrow({ show: target.value }));
 byId("more-queues").addEventListener("click", () => narrow({ limit: wanted.limit + PAGE }));
+const actions = new Actions(byId("queues-said"), { refresh: () => list.now() });
 byId("new-queue").addEventListener("click", () =>
-  ask(
+  actions.ask(
     "New queue",
     [
       field("Name, with .fifo at the end for a FIFO queue", {
@@ -135,7 +137,7 @@ byId("new-queue").addEventListener("click", () =>
         Attributes: name.endsWith(".fifo") ? { FifoQueue: "true" } : {},
       });
       location.hash = `queue=${name}`;
-      list.now();
+      return undefined;
     },
   ),
 );

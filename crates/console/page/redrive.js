@@ -1,8 +1,9 @@
 // Moves all messages of a dead-letter queue back to their source queues, and shows how far that is.
 
+import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
-import { attempt } from "./controls.js";
 import { byId, say } from "./elements.js";
+import { lookAgain } from "./messages.js";
 import { Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
 
@@ -18,6 +19,7 @@ function showTask({ Results }) {
   task = Results?.[0] ?? null;
   isNews ||= task?.Status === "RUNNING";
   if (!isNews || task === null) return;
+  lookAgain();
   const moved = `${task.ApproximateNumberOfMessagesMoved} of ${task.ApproximateNumberOfMessagesToMove} messages moved`;
   say(
     byId("redrive-said"),
@@ -36,11 +38,13 @@ const poll = new Poll(
   },
 );
 
+const actions = new Actions(byId("redrive-said"));
+
 // Another queue is shown.
 export function showRedrive() {
   [task, isNews] = [undefined, false];
   poll.reset();
-  say(byId("redrive-said"), "");
+  actions.clear();
 }
 
 export function drawRedrive(queue, isDown) {
@@ -53,10 +57,11 @@ export function drawRedrive(queue, isDown) {
 }
 
 const change = (operation, parameters) =>
-  attempt(byId("redrive-said"), async () => {
+  actions.run(operation, async (isCurrent) => {
     await sqs(operation, parameters);
-    [task, isNews] = [undefined, true];
+    if (isCurrent()) [task, isNews] = [undefined, true];
     poll.reset();
+    return undefined;
   });
 
 byId("redrive-start").addEventListener("click", () =>

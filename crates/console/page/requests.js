@@ -1,18 +1,45 @@
-// Requests to the node's own paths.
+// Requests to the node.
 
-// An error has the status and the sentence of the response.
-export async function request(path, options) {
-  const response = await fetch(path, options);
-  if (response.ok) return response;
-  throw Object.assign(new Error((await response.text()).trim()), { status: response.status });
+// Longer than a node tries to reach a leader.
+const TIMEOUT_MILLIS = 30_000;
+
+// Nobody knows whether a request has taken effect.
+export class NoAnswer extends Error {}
+
+/** The response to a request, read to its end. `changes` says whether the request can have an effect, and `reasonIn` reads
+ * the body of a refusal. An error has the status of the response, if there is one.
+ * @param {string} path
+ * @param {RequestInit & { changes?: boolean, millis?: number, reasonIn?: (text: string) => string }} options */
+export async function request(path, options = {}) {
+  const { changes = false, millis = TIMEOUT_MILLIS, reasonIn = (text) => text.trim() } = options;
+  const Uncertain = changes ? NoAnswer : Error;
+  let status;
+  let body;
+  try {
+    const response = await fetch(path, { ...options, signal: AbortSignal.timeout(millis) });
+    [status, body] = [response.status, new Response(await response.arrayBuffer())];
+  } catch {
+    throw new Uncertain("the node has not responded.");
+  }
+  if (status < 300) return body;
+  const reason = reasonIn(await body.text()) || `status ${status}`;
+  throw Object.assign(status >= 500 ? new Uncertain(reason) : new Error(reason), { status });
 }
+
+/** @param {unknown} body */
+export const postOf = (body) => ({
+  method: "POST",
+  headers: { "Content-Type": "application/json" },
+  body: JSON.stringify(body),
+});
 
 export const get = async (path) => (await request(path)).json();
 
-export async function post(path, body) {
-  const headers = { "Content-Type": "application/json" };
-  return (await request(path, { method: "POST", headers, body: JSON.stringify(body) })).json();
-}
+// A question with a body, which changes nothing.
+export const query = async (path, body) => (await request(path, postOf(body))).json();
+
+export const post = async (path, body) =>
+  (await request(path, { ...postOf(body), changes: true })).json();
 
 // Repeats a request while its view is drawn. Only the response to the latest one is shown.
 export class Poll {

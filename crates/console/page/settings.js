@@ -4,7 +4,13 @@ import { byId } from "./elements.js";
 import { addressOf, sqs } from "./sqs.js";
 
 const form = byId("settings").elements;
-const NUMBERS = ["VisibilityTimeout", "DelaySeconds", "ReceiveMessageWaitTimeSeconds", "MessageRetentionPeriod", "MaximumMessageSize"];
+const NUMBERS = [
+  "VisibilityTimeout",
+  "DelaySeconds",
+  "ReceiveMessageWaitTimeSeconds",
+  "MessageRetentionPeriod",
+  "MaximumMessageSize",
+];
 
 const save = byId("settings").querySelector("button");
 
@@ -12,7 +18,9 @@ const save = byId("settings").querySelector("button");
 let of = null;
 let shown = {};
 
-const attributes = async (queue) => (await sqs("GetQueueAttributes", { QueueUrl: addressOf(queue), AttributeNames: ["All"] })).Attributes;
+const attributes = async (queue) =>
+  (await sqs("GetQueueAttributes", { QueueUrl: addressOf(queue), AttributeNames: ["All"] }))
+    .Attributes;
 
 const arnOf = async (queue) => (await attributes(queue)).QueueArn;
 
@@ -24,7 +32,7 @@ async function fill(queue) {
   for (const name of NUMBERS) shown[name] = told[name];
   const policy = JSON.parse(told.RedrivePolicy ?? "null");
   shown.target = policy?.deadLetterTargetArn.split(":").at(-1) ?? "";
-  shown.most = String(policy?.maxReceiveCount ?? 3);
+  shown.most = String(policy?.maxReceiveCount ?? "");
   for (const [name, value] of Object.entries(shown)) form[name].value = value;
   save.disabled = false;
 }
@@ -36,18 +44,26 @@ export async function showSettings(queue) {
   await fill(queue);
 }
 
-// Sets what was changed.
+// Sets what was changed, and says so.
 export async function saveSettings(queue) {
   const Attributes = {};
-  for (const name of NUMBERS) if (form[name].value !== shown[name]) Attributes[name] = form[name].value;
+  for (const name of NUMBERS)
+    if (form[name].value !== shown[name]) Attributes[name] = form[name].value;
   const [target, most] = [form.target.value.trim(), form.most.value];
+  if (target === "" && most !== "" && most !== shown.most)
+    throw new Error("Nothing was saved: maximum receives need a dead-letter queue.");
   if (target !== shown.target || (target !== "" && most !== shown.most)) {
     Attributes.RedrivePolicy = "";
     if (target !== "") {
       const deadLetterTargetArn = await arnOf({ ...queue, name: target });
-      Attributes.RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: Number(most) });
+      Attributes.RedrivePolicy = JSON.stringify({
+        deadLetterTargetArn,
+        maxReceiveCount: Number(most || form.most.placeholder),
+      });
     }
   }
-  if (Object.keys(Attributes).length > 0) await sqs("SetQueueAttributes", { QueueUrl: addressOf(queue), Attributes });
+  if (Object.keys(Attributes).length > 0)
+    await sqs("SetQueueAttributes", { QueueUrl: addressOf(queue), Attributes });
   await fill(queue);
+  return `The settings of ${queue.name} are saved.`;
 }

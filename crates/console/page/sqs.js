@@ -1,40 +1,12 @@
 // Asks the node as any client of SQS and SNS does.
 
-export async function sqs(operation, parameters) {
-  const answer = await fetch("/", {
-    method: "POST",
-    headers: { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": `AmazonSQS.${operation}` },
-    body: JSON.stringify(parameters),
-  });
-  const told = await answer.json();
-  if (!answer.ok) throw new Error(refusal(told.message) ?? `${operation}: ${answer.status}`);
-  return told;
-}
+import { own } from "./cluster.js";
+import { postOf, request } from "./requests.js";
 
-// Parameters that are undefined are left out. Resolves with a function that reads an element of the response.
-export async function sns(Action, parameters) {
-  const given = Object.entries({ Action, Version: "2010-03-31", ...parameters }).filter(([, value]) => value !== undefined);
-  const answer = await fetch("/", { method: "POST", body: new URLSearchParams(given) });
-  const told = new DOMParser().parseFromString(await answer.text(), "text/xml");
-  const read = (name) => told.querySelector(name)?.textContent;
-  if (!answer.ok) throw new Error(refusal(read("Message")) ?? `${Action}: ${answer.status}`);
-  return read;
-}
+const LOG_IN = "If this page is not logged in, `zonemq console` prints a link for it.";
 
-// Where clients must sign, a browser may call after it has followed a link.
-const UNSIGNED = "Access to the resource ";
-export const refusal = (message) =>
-  message?.startsWith(UNSIGNED)
-    ? "This cluster asks who calls: `zonemq console` prints a link that lets this page in."
-    : message;
-
-// Of any region and account.
-export const addressOf = ({ region, account, name }) => `${location.origin}/queue/${region}/${account}/${name}`;
-
-// Nobody knows what came of a call.
-export class NoAnswer extends Error {}
-
-function wordsOf(text) {
+/** @param {string} text */
+function messageIn(text) {
   try {
     return JSON.parse(text).message ?? text;
   } catch {
@@ -42,33 +14,59 @@ function wordsOf(text) {
   }
 }
 
+/** @type {(operation: string, options: Parameters<typeof request>[1]) => Promise<Response>} */
+const call = (operation, options) =>
+  request("/", { method: "POST", changes: !/^(Get|List)/.test(operation), ...options }).catch(
+    (error) => {
+      if (error.status === 403 && own()?.must_sign) error.message += ` ${LOG_IN}`;
+      throw error;
+    },
+  );
+
+/** @param {string} operation */
+const headersOf = (operation) => ({
+  "Content-Type": "application/x-amz-json-1.0",
+  "X-Amz-Target": `AmazonSQS.${operation}`,
+});
+
+export async function sqs(operation, parameters) {
+  const options = { headers: headersOf(operation), body: JSON.stringify(parameters) };
+  return (await call(operation, { ...options, reasonIn: messageIn })).json();
+}
+
+/** @type {(xml: string, name: string) => string | undefined} */
+const textIn = (xml, name) =>
+  new DOMParser().parseFromString(xml, "text/xml").querySelector(name)?.textContent;
+
+// Parameters that are undefined are left out. Resolves with a function that reads an element of the response.
+export async function sns(Action, parameters) {
+  const all = Object.entries({ Action, Version: "2010-03-31", ...parameters });
+  const body = new URLSearchParams(all.filter(([, value]) => value !== undefined));
+  const response = await call(Action, { body, reasonIn: (xml) => textIn(xml, "Message") });
+  const xml = await response.text();
+  return (name) => textIn(xml, name);
+}
+
+// Of any region and account.
+export const addressOf = ({ region, account, name }) =>
+  `${location.origin}/queue/${region}/${account}/${name}`;
+
 // Asks another node, as a client would who waits for so many milliseconds.
 export async function sqsAt(node, operation, input, millis) {
-  let answer;
-  let text;
-  try {
-    answer = await fetch(`/console/nodes/${node}`, {
-      method: "POST",
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ operation, input }),
-      signal: AbortSignal.timeout(millis),
-    });
-    text = await answer.text();
-  } catch (error) {
-    throw new NoAnswer(error.message);
-  }
-  if (answer.status >= 500) throw new NoAnswer(wordsOf(text));
-  if (!answer.ok) throw new Error(wordsOf(text));
+  const options = { ...postOf({ operation, input }), changes: true, millis, reasonIn: messageIn };
+  const text = await (await request(`/console/nodes/${node}`, options)).text();
   // Some operations answer nothing at all.
   return text === "" ? {} : JSON.parse(text);
 }
 
 // Deletes a queue while the page is closing: `keepalive` lets the request outlive the page.
 export function deleteAtOnce(QueueUrl) {
-  const headers = { "Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "AmazonSQS.DeleteQueue" };
+  const headers = headersOf("DeleteQueue");
   fetch("/", { method: "POST", keepalive: true, headers, body: JSON.stringify({ QueueUrl }) });
 }
 
 // So many random bytes in hexadecimal. `crypto.randomUUID` is missing where a page comes from another host over HTTP.
 export const randomId = (bytes) =>
-  [...crypto.getRandomValues(new Uint8Array(bytes))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+  [...crypto.getRandomValues(new Uint8Array(bytes))]
+    .map((byte) => byte.toString(16).padStart(2, "0"))
+    .join("");

@@ -1,13 +1,14 @@
 // Topics: who subscribes to each, what its messages must look like, and who gets a message.
 
+import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
-import { ask, attempt, button, copyButton, field, sureButton } from "./controls.js";
+import { button, copyButton, field } from "./controls.js";
 import { drawOutage, sentence } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
-import { whole } from "./message_actions.js";
+import { traceOf, whole } from "./message_actions.js";
 import { MessageFields } from "./message_fields.js";
-import { deliveries, ON_ITS_WAY, publish, queueOfArn, test } from "./publish.js";
-import { linkTo, pathOf } from "./queue_address.js";
+import { deliveries, publish, test } from "./publish.js";
+import { linkTo, pathOf, queueOfArn } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
 import { rate } from "./times.js";
@@ -32,7 +33,12 @@ const list = new Poll(
   },
   (error) => say(byId("topics-said"), error.message, "bad"),
 );
-const said = (work) => attempt(byId("topic-said"), work).then(() => list.now());
+const actions = new Actions(byId("topic-said"), {
+  outdate() {
+    results = new Map();
+  },
+  refresh: () => list.now(),
+});
 
 // A topic has no counts while its leader is missing.
 const countOf = (number) => number?.toLocaleString("en") ?? "–";
@@ -83,10 +89,13 @@ function contractOf({ contract, breaches: { observed, refused, last } }) {
 }
 
 function makeRow({ id, endpoint, queue_arn: arn }) {
-  const remove = sureButton(
+  const [SubscriptionArn, who] = [`${topic.arn}:${id}`, visible(arn ?? endpoint)];
+  const details = `${who} will get no more messages of ${topic.arn}.`;
+  const unsubscribe = () => sns("Unsubscribe", { SubscriptionArn }).then(() => "");
+  const remove = button(
     "Unsubscribe",
-    () => "Unsubscribe?",
-    () => said(() => sns("Unsubscribe", { SubscriptionArn: `${topic.arn}:${id}` }).then(() => "")),
+    () => actions.confirm("Remove this subscription?", details, "Unsubscribe", unsubscribe),
+    "danger",
   );
   const head = (at) => ({ "data-head": byId("subscriptions").rows[0].cells[at].textContent });
   return element(
@@ -134,7 +143,7 @@ function drawRow(row, subscriber) {
     subscriber.reason ? visible(sentence(subscriber.reason)) : "",
     subscriber.needs_attention ? "why warn" : "quiet",
   );
-  const [result, isGood] = results.get(id) ?? [""];
+  const { words, outcome } = results.get(id) ?? { words: "" };
   say(
     tag,
     pending ? "pending confirmation" : waiting > 0 ? `${waiting} to deliver` : "",
@@ -153,27 +162,26 @@ function drawRow(row, subscriber) {
     { text: countOf(subscriber.delivered), class: "number" },
     { text: countOf(subscriber.filtered), class: "number" },
     { text: countOf(subscriber.dropped), class: subscriber.dropped > 0 ? "number bad" : "number" },
-    { text: visible(result), class: isGood ? "good" : "warn" },
+    { text: visible(words), class: outcome === "misses" ? "warn" : "good" },
     null,
   ]);
   row.cells[5].hidden = results.size === 0;
 }
 
-// Shows the results, unless another topic is shown by now.
-async function showResults(finding, of) {
-  const found = await finding;
-  if (topic?.arn === of.arn) results = found;
-  const good = [...found.values()].filter(([, isGood]) => isGood);
-  const waiting = good.filter(([words]) => words === ON_ITS_WAY).length;
-  const reached = `${good.length - waiting} of ${found.size} subscribers`;
-  return waiting === 0 ? reached : `${reached}, and is on its way to ${waiting} more`;
+/** Shows the deliveries, unless their question is outdated, and sums them up.
+ * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean) => string} */
+function showResults(found, isCurrent) {
+  if (isCurrent()) results = found;
+  const count = (wanted) => [...found.values()].filter((it) => it.outcome === wanted).length;
+  const reached = `${count("gets")} of ${found.size} subscribers`;
+  return count("waits") === 0 ? reached : `${reached}, and is on its way to ${count("waits")} more`;
 }
 
 const testFilters = () =>
-  said(
-    async () =>
-      `${await showResults(test(topic, fields.read()), topic)} would get it. Nothing was sent.`,
-  );
+  actions.run("test", async (isCurrent) => {
+    const reach = showResults(await test(topic, fields.read()), isCurrent);
+    return `${reach} would get it. Nothing was sent.`;
+  });
 
 function showForm(message) {
   fields = new MessageFields({ isFifo: topic.fifo, isTopic: true, message });
@@ -182,17 +190,18 @@ function showForm(message) {
     button("Test the filters", testFilters),
   ];
   byId("publish").replaceChildren(...fields.parts, element("div", { class: "row" }, ...buttons));
-  results = new Map();
-  say(byId("topic-said"), "");
 }
 
 // Tests a message of a queue against the filter policies as they are now.
 function testMessage(id) {
-  said(async () => {
-    const { message } = await get(`/console/messages/${encodeURIComponent(id)}`);
+  actions.run(id, async (isCurrent) => {
+    const { message } = await traceOf(id);
     if (message === null) return "No queue holds this message any more.";
-    showForm(await whole(message));
-    return `With the subscriptions as they are now, ${await showResults(test(topic, fields.read()), topic)} would get this message.`;
+    const content = await whole(message);
+    if (!isCurrent()) return "";
+    showForm(content);
+    const reach = showResults(await test(topic, fields.read()), isCurrent);
+    return `With the subscriptions as they are now, ${reach} would get this message.`;
   });
 }
 
@@ -200,13 +209,18 @@ function draw() {
   list.whenDue();
   if (page === null) return;
   const before = topic?.arn;
-  topic =
-    (wanted === null ? page.topics[0] : page.topics.find(({ arn }) => arn === wanted)) ?? null;
+  // Without a choice, the first topic is shown, and stays although others are created before it.
+  const chosen = page.topics.find(({ arn }) => arn === (wanted ?? before));
+  topic = chosen ?? (wanted === null ? page.topics[0] : null) ?? null;
   drawList();
   byId("topic").hidden = topic === null;
   say(byId("no-topic"), topic === null && wanted !== null ? "This topic is not in the list." : "");
   if (topic === null) return;
-  if (topic.arn !== before) showForm();
+  if (topic.arn !== before) {
+    actions.clear();
+    showForm();
+    scrollTo(0, 0);
+  }
   if (asked !== null) testMessage(asked);
   asked = null;
   say(byId("topic-title"), topic.name);
@@ -248,7 +262,7 @@ async function subscribe({ arn: TopicArn, region, account }, { endpoint, filter,
     Endpoint,
     ...Object.fromEntries(entries),
   });
-  list.now();
+  return "";
 }
 
 const choice = (label, name, options) =>
@@ -261,7 +275,7 @@ const choice = (label, name, options) =>
 
 byId("subscribe").addEventListener("click", () => {
   const of = topic;
-  ask(
+  actions.ask(
     `Subscribe to ${of.name}`,
     [
       field("Queue name, or URL of an endpoint", { name: "endpoint", required: true }),
@@ -281,7 +295,7 @@ byId("subscribe").addEventListener("click", () => {
   );
 });
 byId("new-topic").addEventListener("click", () =>
-  ask(
+  actions.ask(
     "New topic",
     [
       field("Name, with .fifo at the end for a FIFO topic", {
@@ -296,24 +310,28 @@ byId("new-topic").addEventListener("click", () =>
       const read = await sns("CreateTopic", { Name, ...(Name.endsWith(".fifo") && fifo) });
       await list.now();
       location.hash = `topic=${read("TopicArn")}`;
+      return "";
     },
   ),
 );
 byId("publish").addEventListener("submit", (event) => {
   event.preventDefault();
-  const [to, message] = [topic, fields.read()];
-  said(async () => {
+  actions.run("publish", async (isCurrent) => {
+    const [to, form] = [topic, fields];
+    const [message, ownId] = [form.read(), form.newId];
     const id = await publish(to, message);
-    fields.renew();
-    const reach = await showResults(deliveries(to, message, id), to).then(
-      (count) => `It has reached ${count}.`,
-      (error) => `Its recipients are not known: ${error.message}`,
+    form.renew();
+    const link = element("a", { class: "mono", href: `#message=${id}` }, id);
+    return deliveries(to, message, id).then(
+      (found) => {
+        if (found !== null)
+          return ["Published as ", link, `. It has reached ${showResults(found, isCurrent)}.`];
+        return message.deduplicationId === ownId
+          ? ["The earlier attempt was published, as ", link, "."]
+          : [`Not published: ${to.name} dropped it as a duplicate of `, link, "."];
+      },
+      (error) => ["Published as ", link, `. Its recipients are not known: ${error.message}`],
     );
-    return [
-      "Published as ",
-      element("a", { class: "mono", href: `#message=${id}` }, id),
-      `. ${reach}`,
-    ];
   });
 });
 byId("topic-search").addEventListener("input", draw);

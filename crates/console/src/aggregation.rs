@@ -13,8 +13,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::Status;
+use zonemq_admin::stopped_nodes::Stopped;
 use zonemq_node::{Answer, Inspector, Member};
 
+use crate::stopped_nodes::StoppedNodes;
 use crate::viewers::{ClusterViews, Detail, PublishedView};
 
 /// Pause between two rounds of queries. Each round may produce a view.
@@ -62,8 +64,8 @@ impl Responses {
         Some(nodes_json(answers.collect::<Option<Vec<_>>>()?))
     }
 
-    /// The view with these nodes, and the diagnosis that follows from their responses.
-    fn view(&self, from: u64, nodes: &str) -> Bytes {
+    /// The view with these nodes and faults, and the diagnosis that follows from the responses.
+    fn view(&self, from: u64, nodes: &str, stopped: &[Stopped]) -> Bytes {
         let answers = self.nodes.lock();
         let statuses = answers
             .values()
@@ -74,7 +76,8 @@ impl Responses {
             .filter_map(|it| Some((it.id, it.memory.as_ref()?)));
         let (diagnosis, memory) = (diagnose(&statuses), json!(MemoryUse::warnings(memory)));
         let (description, diagnosis) = (json!(diagnosis.describe()), json!(diagnosis));
-        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
+        let stopped = json!(stopped);
+        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"stopped\":{stopped},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
     }
 }
 
@@ -94,7 +97,12 @@ pub(crate) fn nodes_json<'a>(
 }
 
 /// Aggregates a view while it has viewers. Runs until it is dropped.
-pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detail) {
+pub(crate) async fn run(
+    node: Inspector,
+    views: Arc<ClusterViews>,
+    detail: Detail,
+    stopped: Arc<dyn StoppedNodes>,
+) {
     let view = views.of(detail);
     let mut viewers = view.viewers.subscribe();
     // The sender lives in the view.
@@ -108,7 +116,7 @@ pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detai
             asking.spawn(query_each_round(node, member, detail, responses, rounds));
         }
         tokio::select! {
-            () = publish(&node, view, detail, &members, &responses, &rounds) => {}
+            () = publish(&node, view, detail, &members, &responses, &rounds, &*stopped) => {}
             () = node.members_changed_from(&members) => continue,
             _ = viewers.wait_for(|viewers| *viewers == 0) => {}
         }
@@ -140,8 +148,9 @@ async fn publish(
     members: &[Member],
     responses: &Responses,
     rounds: &watch::Sender<u64>,
+    stopped: &dyn StoppedNodes,
 ) {
-    let mut published = String::new();
+    let mut published = (String::new(), Vec::new());
     let mut shown_at = Instant::now();
     let mut paid_until = shown_at;
     for round in 1.. {
@@ -149,10 +158,11 @@ async fn publish(
         rounds.send_replace(round);
         let _ = timeout_at(at + ROUND_TIMEOUT, responses.all_responded(round, members)).await;
         if let Some(nodes) = responses.nodes(members)
-            && (nodes != published || shown_at.elapsed() >= MAX_PAUSE)
+            && let latest = (nodes, stopped.read().stopped)
+            && (latest != published || shown_at.elapsed() >= MAX_PAUSE)
         {
-            let view = responses.view(node.config().id, &nodes);
-            published = nodes;
+            let view = responses.view(node.config().id, &latest.0, &latest.1);
+            published = latest;
             shown_at = Instant::now();
             let earliest = at.checked_sub(BURST).unwrap_or(at);
             paid_until = paid_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
@@ -182,7 +192,7 @@ mod tests {
         responses.record(1, 1, Ok(r#"{"term":3}"#.to_owned()));
         assert_eq!(responses.nodes(&members), None, "not before all were asked");
         responses.record(2, 1, Err("it is \"gone\"\n".to_owned()));
-        let view = responses.view(1, &responses.nodes(&members).unwrap());
+        let view = responses.view(1, &responses.nodes(&members).unwrap(), &[]);
         let text = std::str::from_utf8(&view).unwrap();
         let json = text.strip_prefix("data: ").unwrap();
         let json = json.strip_suffix("\n\n").unwrap();

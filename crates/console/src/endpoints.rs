@@ -7,6 +7,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use zonemq_node::Inspector;
 
+use crate::stopped_nodes::StoppedNodes;
 use crate::viewers::{ClusterViews, Detail};
 use crate::{
     aggregation, cluster_trace, event_stream, fault_broadcast, groups, lessons, page, prediction,
@@ -17,12 +18,12 @@ const FAULTS: &str = "/console/faults";
 const FAULT: &str = "/console/faults/{number}";
 
 /// The endpoints of a node's console. Also starts the tasks behind them, which end when the node shuts down.
-pub fn start(node: &Inspector) -> Router {
+pub fn start(node: &Inspector, stopped: Arc<dyn StoppedNodes>) -> Router {
     let views = Arc::new(ClusterViews::default());
     for detail in Detail::ALL {
         let (mut stopping, aggregating) = (
             node.stopping(),
-            aggregation::run(node.clone(), views.clone(), detail),
+            aggregation::run(node.clone(), views.clone(), detail, stopped.clone()),
         );
         tokio::spawn(async move {
             tokio::select! {
@@ -43,7 +44,9 @@ pub fn start(node: &Inspector) -> Router {
         .route("/console/messages/{id}", get(cluster_trace::everywhere))
         .route(
             FAULTS,
-            post(fault_broadcast::post).delete(fault_broadcast::heal),
+            post(fault_broadcast::post)
+                .with_state((node.clone(), stopped))
+                .delete(fault_broadcast::heal),
         )
         .route(
             FAULT,

@@ -3,6 +3,7 @@
 //! A page can reach only the node that served it. So this node forwards the change to `/admin/faults` of all others.
 //! Available only if fault injection is enabled.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -13,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use zonemq_faults::Fault;
 use zonemq_node::{FAULTS_ARE_OFF, Inspector, json_request};
+
+use crate::stopped_nodes::StoppedNodes;
 
 /// A paused node does not respond. A fault that it missed ends by itself, or is removed later.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -57,7 +60,7 @@ pub(crate) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
 
 /// `POST /console/faults` with a fault. Its number is assigned here.
 pub(crate) async fn post(
-    State(node): State<Inspector>,
+    State((node, stopped)): State<(Inspector, Arc<dyn StoppedNodes>)>,
     Json(mut fault): Json<Fault>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
@@ -67,7 +70,8 @@ pub(crate) async fn post(
         serde_json::from_slice::<Active>(body).ok()
     });
     let numbers = active.flat_map(|active| active.faults);
-    fault.number = numbers.map(|fault| fault.number).max().unwrap_or(0) + 1;
+    let numbers = numbers.map(|fault| fault.number);
+    fault.number = numbers.fold(stopped.read().last_number, u64::max) + 1;
     let Ok(body) = serde_json::to_vec(&fault) else {
         return Err((StatusCode::BAD_REQUEST, "the fault cannot be encoded\n"));
     };

@@ -13,7 +13,8 @@
 //! 4. All viewers get the changes as one view (`aggregation.rs`, `event_stream.rs`), with as much detail as they show
 //!    (`viewers.rs`). Larger views are sent less often. A slow viewer skips views, and one that reads nothing is disconnected.
 //! 5. The page is plain JavaScript modules without a build step, and `main.js` names the module of each view. It displays
-//!    message content as text only, and changes queues through the APIs of SQS and SNS, except for single messages.
+//!    message content as text only, and changes queues through the APIs of SQS and SNS, except for single messages. All
+//!    its buttons act through `actions.js`.
 
 mod aggregation;
 mod cluster_trace;
@@ -27,7 +28,9 @@ mod page;
 mod prediction;
 mod recording;
 mod sqs_proxy;
+mod stopped_nodes;
 mod viewers;
 
 pub use endpoints::start;
 pub use lecture::{lecture_of, lecture_page, sandbox_page};
+pub use stopped_nodes::StoppedNodes;

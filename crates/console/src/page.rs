@@ -28,9 +28,9 @@ macro_rules! parts {
 
 /// Names and contents of the files that the page refers to.
 const PARTS: &[(&str, &str)] = parts! {
-    "acts.js" "breaking.js" "chart.js" "checks.js" "classroom.js" "cluster.css" "cluster.js" "cluster_view.js"
+    "actions.js" "acts.js" "breaking.js" "chart.js" "checks.js" "classroom.js" "cluster.css" "cluster.js" "cluster_view.js"
     "console.css" "contrast.js" "controls.js" "details_panel.js" "diagnosis.js" "elements.js" "explanations.js"
-    "group_view.js" "groups.js" "icon.svg" "lab.js"
+    "fault_history.js" "functions.js" "group_view.js" "groups.js" "icon.svg" "lab.js"
     "lab_faults.js" "learn.js" "lesson.css" "lesson.js" "lesson_calls.js" "live_lesson.js" "load.js" "load_chart.js" "log.js" "log_grid.js"
     "main.js" "map.js" "message.js" "message_actions.js" "message_fields.js" "messages.js" "moments.js" "outlook.js" "overview.js"
     "player.js" "present.js" "publish.js" "question.js" "queue.js" "queue_address.js" "queue_stage.js" "queue_story.js" "queues.css" "queues.js"

@@ -108,6 +108,7 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
         GroupQuery::Names => json(&names_in(router, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
+        GroupQuery::DeadLetterTopics => json(&dead_letter_sources::topics_in(&all)),
         // A relayed query was answered above, since it needs no local replica.
         GroupQuery::Relayed(_) => None,
     }

@@ -47,6 +47,7 @@ use crate::state::skipped_time::SkippedTime;
 use crate::state::work_budget::WorkBudget;
 use crate::time::Millis;
 use crate::topics::Topics;
+use crate::topics::published::Recipient;
 
 pub use queries::Readiness;
 
@@ -135,15 +136,17 @@ impl Context<'_> {
     /// is shared and not copied, because one publish can reach thousands of queues.
     pub(crate) fn report_published(
         &mut self,
-        queue: &Arc<QueueKey>,
+        to: &Recipient,
         message: MessageId,
         original: MessageId,
         visible: u64,
     ) {
+        let queue = &to.queue;
         self.events.push(Event::Published {
             queue: Arc::clone(queue),
             message,
             original,
+            is_dead_letter: to.is_last_resort,
         });
         self.report_visible_in(queue, visible, || Arc::clone(queue));
     }

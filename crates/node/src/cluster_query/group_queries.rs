@@ -69,6 +69,8 @@ pub(crate) enum GroupQuery {
     PartitionReport(QueueKey),
     /// Another query, to be passed on to the leader of the group.
     Relayed(Value),
+    /// The dead-letter queues of subscriptions.
+    DeadLetterTopics,
 }
 
 impl GroupQuery {
@@ -79,6 +81,7 @@ impl GroupQuery {
             GroupQuery::Overview
                 | GroupQuery::Queues(_)
                 | GroupQuery::Topics
+                | GroupQuery::DeadLetterTopics
                 | GroupQuery::Partitions
         )
     }
@@ -86,7 +89,9 @@ impl GroupQuery {
     fn timeout(&self) -> Duration {
         match self {
             // These queries are made while answering another node, which itself waits for only a second.
-            GroupQuery::Overview | GroupQuery::DeadLetterSources => Duration::from_millis(300),
+            GroupQuery::Overview | GroupQuery::DeadLetterSources | GroupQuery::DeadLetterTopics => {
+                Duration::from_millis(300)
+            }
             GroupQuery::Queues(_)
             | GroupQuery::Topics
             | GroupQuery::QueuesNamed(_)

@@ -100,14 +100,14 @@ pub(crate) async fn queue_named(
             };
             if names::nearest(router, &topic, None).await == Some(topic) {
                 return Err(Refusal::not_found(format!(
-                    "there is no queue {name} on this node, but a topic, which keeps no messages: name a queue that \
+                    "there is no queue {name}, but a topic, which keeps no messages: name a queue that \
                      is subscribed to it"
                 )));
             }
             let advice = names::advice(router, &queue).await;
             let advice = advice.map(|it| format!(". {it}")).unwrap_or_default();
             Err(Refusal::not_found(format!(
-                "there is no queue {name} on this node{advice}"
+                "there is no queue {name}{advice}"
             )))
         }
         1 => Ok(found.swap_remove(0)),

@@ -1,7 +1,7 @@
 //! An AsyncAPI document of the cluster: topics and queues, subscriptions with filters, dead-letter queues, and
 //! message schemas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -47,18 +47,22 @@ pub(super) struct Document {
 
 pub(super) fn document(system: &System<'_>) -> Document {
     let (mut channels, mut operations, mut messages) = (ById::new(), ById::new(), ById::new());
+    let ids = Ids::of(system);
     for topic in system.topics {
-        let id = id_of_topic(&topic.key);
+        let id = ids.of_topic(&topic.key);
         channels.insert(id.clone(), as_text(&channel_of_topic(topic, &id)));
         messages.insert(id.clone(), as_text(&message(topic)));
         for subscriber in topic.subscribers.iter().filter(|it| it.is_confirmed()) {
             let operation = as_text(&operation(subscriber, &id));
-            operations.insert(format!("{}.from.{id}", id_of(subscriber)), operation);
+            operations.insert(
+                format!("{}.from.{id}", ids.of_subscriber(subscriber)),
+                operation,
+            );
         }
     }
     for (queue, description) in system.queues {
         channels.insert(
-            id_of_queue(queue),
+            ids.of_queue(queue),
             as_text(&channel_of_queue(queue, description)),
         );
     }
@@ -78,27 +82,55 @@ pub(super) fn document(system: &System<'_>) -> Document {
     }
 }
 
-fn id_of_topic(key: &TopicKey) -> String {
-    id("topic", &key.region, &key.account, &key.name)
+/// Makes the ids of channels. An id has no region and account if the account is all zeros, as it is by default, and the
+/// name occurs in only one of its regions.
+struct Ids<'s> {
+    /// The regions of each kind and name in that account.
+    regions: BTreeMap<(&'s str, &'s str), BTreeSet<&'s str>>,
 }
 
-fn id_of_queue(key: &QueueKey) -> String {
-    id("queue", &key.region, &key.account, &key.name)
+fn is_default(account: &str) -> bool {
+    account.bytes().all(|digit| digit == b'0')
 }
 
-/// The id of a channel in the document. Region and account are omitted if the account is all zeros, as it is by default.
-fn id(kind: &str, region: &str, account: &str, name: &str) -> String {
-    if account.bytes().all(|digit| digit == b'0') {
-        format!("{kind}.{name}")
-    } else {
-        format!("{kind}.{name}.{region}.{account}")
+impl<'s> Ids<'s> {
+    fn of(system: &System<'s>) -> Ids<'s> {
+        let subscribers = system.topics.iter().flat_map(|it| &it.subscribers);
+        let subscribed = subscribers.map(|it| &*it.subscription.queue);
+        let queues = system.queues.iter().map(|(key, _)| key).chain(subscribed);
+        let queues = queues.map(|it| ("queue", &it.account, &it.region, &it.name));
+        let topics = system.topics.iter().map(|it| &it.key);
+        let topics = topics.map(|it| ("topic", &it.account, &it.region, &it.name));
+        let mut regions = BTreeMap::<_, BTreeSet<_>>::new();
+        for (kind, _, region, name) in queues.chain(topics).filter(|it| is_default(it.1)) {
+            let known = regions.entry((kind, name.as_str())).or_default();
+            known.insert(region.as_str());
+        }
+        Ids { regions }
     }
-}
 
-fn id_of(subscriber: &Subscriber) -> String {
-    match &subscriber.http_endpoint {
-        Some(_) => format!("http.{}", subscriber.id),
-        None => id_of_queue(&subscriber.subscription.queue),
+    fn id(&self, kind: &str, region: &str, account: &str, name: &str) -> String {
+        let is_unique = (self.regions.get(&(kind, name))).is_none_or(|all| all.len() == 1);
+        if is_default(account) && is_unique {
+            format!("{kind}.{name}")
+        } else {
+            format!("{kind}.{name}.{region}.{account}")
+        }
+    }
+
+    fn of_topic(&self, key: &TopicKey) -> String {
+        self.id("topic", &key.region, &key.account, &key.name)
+    }
+
+    fn of_queue(&self, key: &QueueKey) -> String {
+        self.id("queue", &key.region, &key.account, &key.name)
+    }
+
+    fn of_subscriber(&self, subscriber: &Subscriber) -> String {
+        match &subscriber.http_endpoint {
+            Some(_) => format!("http.{}", subscriber.id),
+            None => self.of_queue(&subscriber.subscription.queue),
+        }
     }
 }
 

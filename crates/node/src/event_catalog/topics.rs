@@ -18,7 +18,7 @@ use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::omission::Omission;
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
 use zonemq_sns::without_password;
-use zonemq_sqs::shared::arn_of_topic;
+use zonemq_sqs::shared::{arn_of_topic, is_number};
 
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::GroupQuery;
@@ -216,6 +216,19 @@ struct TopicName {
 }
 
 impl TestMessage {
+    /// Refuses a number that a publish would refuse, since no subscription would receive that message.
+    fn check_numbers(&self) -> Result<(), Refusal> {
+        let is_wrong = |(data_type, value): &(String, String)| {
+            data_type.split('.').next() == Some("Number") && !is_number(value)
+        };
+        match self.attributes.iter().find(|(_, it)| is_wrong(it)) {
+            Some((name, _)) => Err(Refusal::bad_request(format!(
+                "the attribute {name} is no number, so a publish would be refused"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     fn content(&self) -> Content {
         let attributes = self
             .attributes
@@ -259,6 +272,7 @@ pub(super) async fn recipients(
     State(node): State<Arc<CatalogContext>>,
     Json(event): Json<TestMessage>,
 ) -> Result<Json<Recipients>, Refusal> {
+    event.check_numbers()?;
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
     let found = question.ask(&node.router, route, |it| recipients_in(it, &event));

@@ -196,6 +196,27 @@ impl Backlog {
     }
 }
 
+impl Reason {
+    /// Its name for tools, which must stay stable.
+    pub(super) fn code(self) -> &'static str {
+        match self {
+            Reason::Unavailable => "unavailable",
+            Reason::PartitionsUnavailable(_) => "partitions_unavailable",
+            Reason::Empty => "empty",
+            Reason::DeadLetters => "dead_letters",
+            Reason::Locked(_) => "locked",
+            Reason::NobodyReceives(_) => "no_consumer",
+            Reason::NobodyDeletes(_) | Reason::Redelivered(_) => "not_deleted",
+            Reason::Grows(_) => "growing",
+            Reason::Shrinks(_) => "shrinking",
+            Reason::WithConsumers(_) => "in_flight",
+            Reason::Delayed(_) => "delayed",
+            Reason::New => "new",
+            Reason::Unknown => "unknown",
+        }
+    }
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

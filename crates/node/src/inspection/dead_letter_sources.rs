@@ -1,5 +1,5 @@
-//! Finds the source queues of dead-letter queues across Raft groups. A redrive policy is stored only in the group of the
-//! source queue, which may have no replica on this node, so all groups are asked, and the answer is cached.
+//! Finds the sources of dead-letter queues across Raft groups. A redrive policy is stored only in the group of its queue or
+//! topic, which may have no replica on this node, so all groups are asked, and the answer is cached.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 
 use super::context::InspectionContext;
-use super::queue_ranking::SourcesByQueue;
+use super::queue_ranking::{SourceTopic, Sources};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 
@@ -24,23 +24,28 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Dead-letter queues, each with some of its sources.
 pub(super) type Links = Vec<(QueueKey, Vec<QueueKey>)>;
 
-/// The source queues that are in another group than their dead-letter queue, by that dead-letter queue. Groups that do not
+/// The source queues that are in another group than their dead-letter queue, and all source topics. Groups that do not
 /// answer are left out.
-pub(super) async fn in_other_groups(node: &InspectionContext) -> Arc<SourcesByQueue> {
-    if !node.groups.is_sharded() {
-        return Arc::default();
-    }
+pub(super) async fn elsewhere(node: &InspectionContext) -> Arc<Sources> {
     let latest = || node.queue_readings.sources.lock();
     if let Some((at, sources)) = &*latest()
         && at.elapsed() < REFRESH_INTERVAL
     {
         return Arc::clone(sources);
     }
-    let parts =
-        GroupQuery::DeadLetterSources.ask_all(&node.router, |replicas| ready(links_in(&replicas)));
-    let mut all = SourcesByQueue::new();
-    for (queue, sources) in parts.await.into_iter().flatten().flatten() {
-        all.entry(queue).or_default().extend(sources);
+    let (queues, topics) = tokio::join!(
+        GroupQuery::DeadLetterSources.ask_all(&node.router, |replicas| ready(links_in(&replicas))),
+        GroupQuery::DeadLetterTopics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)))
+    );
+    let mut all = Sources::default();
+    for (queue, sources) in queues.into_iter().flatten().flatten() {
+        all.queues.entry(queue).or_default().extend(sources);
+    }
+    for (queue, topic) in topics.into_iter().flatten().flatten() {
+        let known = all.topics.entry(queue).or_default();
+        if known.len() < MAX_SOURCES {
+            known.push(topic);
+        }
     }
     let all = Arc::new(all);
     *latest() = Some((Instant::now(), Arc::clone(&all)));
@@ -68,4 +73,21 @@ pub(crate) fn links_in(replicas: &[Arc<LeaderService>]) -> Links {
         })
     };
     replicas.iter().flat_map(of_group).collect()
+}
+
+/// The dead-letter queues of the subscriptions in these replicas, each with the topic of its subscription.
+pub(crate) fn topics_in(replicas: &[Arc<LeaderService>]) -> Vec<(QueueKey, SourceTopic)> {
+    let mut found = Vec::new();
+    for replica in replicas {
+        let state = replica.group.read(Clone::clone);
+        for ((topic, id), queue) in state.topics().dead_letter_queues().take(MAX_QUEUES) {
+            let source = SourceTopic {
+                name: topic.name.clone(),
+                arn: topic.arn(),
+                reason: replica.topic_counts.failure_of(topic, *id),
+            };
+            found.push((queue.clone(), source));
+        }
+    }
+    found
 }

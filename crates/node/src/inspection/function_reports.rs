@@ -82,6 +82,8 @@ impl FunctionReports {
                 queue_arn: bounded(&function.queue_arn),
                 paused: function.paused.as_deref().map(bounded),
                 failing: function.failing.as_deref().map(bounded),
+                failed_calls: function.failed_calls,
+                recent_error: function.recent_error.as_deref().map(bounded),
             };
             let key = (state.queue_arn.clone(), state.name.clone());
             if all.states.len() < MAX_FUNCTIONS || all.states.contains_key(&key) {
@@ -116,7 +118,7 @@ impl FunctionReports {
             event: TimelineEvent::FAILED.to_owned(),
             queue: call.queue.clone(),
             says: call.says.clone(),
-            other_id: None,
+            ..TimelineEvent::default()
         };
         calls.map(event).collect()
     }

@@ -13,8 +13,9 @@ fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> Timeline
         at_millis: at.0,
         event: event.to_owned(),
         queue: queue.name.clone(),
+        queue_arn: (!queue.is_outbox()).then(|| queue.arn()),
         says,
-        other_id: None,
+        ..TimelineEvent::default()
     }
 }
 
@@ -29,7 +30,7 @@ pub(super) fn timeline_of(
     let mut life = Vec::new();
     // When the current visibility timeout ends, and in which queue.
     let mut hidden: Option<(Millis, &QueueKey)> = None;
-    let mut was_sent = false;
+    let (mut was_sent, mut deliveries) = (false, 0);
     for event in &history.events {
         let MessageEvent { at, queue, kind } = event;
         if let EventKind::Published {
@@ -41,29 +42,42 @@ pub(super) fn timeline_of(
         {
             life.push(published(*at, topic, *subscriptions, *is_taken));
         }
+        if let EventKind::PublishedAgain(_) = kind {
+            life.push(published_again(*at));
+        }
         let Some(queue) = queue.as_deref() else {
             continue;
         };
-        if let Some((until, by)) = hidden.take_if(|(until, _)| *until <= *at) {
-            life.push(returned(until, by));
+        // A receive is recorded a moment after its timeout has begun, so the next delivery may seem to come too early.
+        let was_visible = match kind {
+            EventKind::Received { receive_count, .. } => {
+                std::mem::replace(&mut deliveries, *receive_count) < *receive_count
+            }
+            EventKind::Moved(_) => true,
+            _ => false,
+        };
+        if let Some((until, by)) = hidden.take_if(|(until, _)| was_visible || *until <= *at) {
+            life.push(returned(until.min(*at), by));
         }
         match kind {
             EventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
-                life.push(event_at(*at, "sent", queue, says));
+                life.push(TimelineEvent {
+                    is_duplicate: true,
+                    ..event_at(*at, "sent", queue, says)
+                });
             }
-            EventKind::Copied { original, copy } if *original == id => {
-                life.push(copied(*at, queue, *copy));
-            }
-            EventKind::Copied { original, .. } => life.push(arrived(*at, queue, *original)),
-            EventKind::NotCopied { why, .. } => {
-                let event = match why {
-                    Miss::Duplicate => "duplicate",
-                    Miss::Filtered(_) | Miss::Rejected(_) => "not_copied",
-                };
-                life.push(event_at(*at, event, queue, not_delivered(queue, why)));
-            }
-            EventKind::Published { .. } => {}
+            EventKind::Copied {
+                original,
+                copy,
+                is_dead_letter,
+            } => life.push(if *original == id {
+                copied(*at, queue, *copy, *is_dead_letter)
+            } else {
+                arrived(*at, queue, *original, *is_dead_letter)
+            }),
+            EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why)),
+            EventKind::Published { .. } | EventKind::PublishedAgain(_) => {}
             EventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
@@ -99,12 +113,8 @@ pub(super) fn timeline_of(
             }
             EventKind::DeletedById(_) => {
                 hidden = None;
-                life.push(event_at(
-                    *at,
-                    "deleted",
-                    queue,
-                    "deleted by an operator".to_owned(),
-                ));
+                let says = "deleted by an operator".to_owned();
+                life.push(event_at(*at, "deleted", queue, says));
             }
             EventKind::Moved(moved) => {
                 hidden = None;
@@ -145,9 +155,18 @@ fn published(at: Millis, topic: &TopicKey, subscriptions: u32, is_taken: bool) -
     TimelineEvent {
         at_millis: at.0,
         event: TimelineEvent::PUBLISHED.to_owned(),
-        queue: String::new(),
         says: format!("published to the topic {}{result}", topic.name),
-        other_id: None,
+        ..TimelineEvent::default()
+    }
+}
+
+fn published_again(at: Millis) -> TimelineEvent {
+    TimelineEvent {
+        at_millis: at.0,
+        event: TimelineEvent::PUBLISHED.to_owned(),
+        is_duplicate: true,
+        says: "published again, and dropped as a duplicate".to_owned(),
+        ..TimelineEvent::default()
     }
 }
 
@@ -158,6 +177,14 @@ pub(super) fn subscriber(queue: &QueueKey) -> String {
     } else {
         queue.name.clone()
     }
+}
+
+fn not_copied(at: Millis, queue: &QueueKey, why: &Miss) -> TimelineEvent {
+    let event = match why {
+        Miss::Duplicate => "duplicate",
+        Miss::Filtered(_) | Miss::Rejected(_) => "not_copied",
+    };
+    event_at(at, event, queue, not_delivered(queue, why))
 }
 
 /// Explains why a subscriber has not received a published message.
@@ -172,24 +199,36 @@ pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
 }
 
 /// The first event of a message that a topic has delivered to a queue, as a copy of the published `original`.
-fn arrived(at: Millis, queue: &QueueKey, original: MessageId) -> TimelineEvent {
-    let says = format!(
-        "sent to {} by a topic, as the copy of a message",
-        queue.name
-    );
+fn arrived(
+    at: Millis,
+    queue: &QueueKey,
+    original: MessageId,
+    is_dead_letter: bool,
+) -> TimelineEvent {
+    let what = if is_dead_letter {
+        "a dead letter of a subscription"
+    } else {
+        "the copy of a message"
+    };
+    let says = format!("sent to {} by a topic, as {what}", queue.name);
     TimelineEvent {
         other_id: Some(original.to_string()),
         ..event_at(at, "sent", queue, says)
     }
 }
 
-fn copied(at: Millis, queue: &QueueKey, copy: MessageId) -> TimelineEvent {
+fn copied(at: Millis, queue: &QueueKey, copy: MessageId, is_dead_letter: bool) -> TimelineEvent {
     if queue.is_outbox() {
         let says = format!("queued for {}", subscriber(queue));
         return event_at(at, "queued", queue, says);
     }
-    let says = format!("delivered to {}, as a copy with its own id", queue.name);
+    let says = if is_dead_letter {
+        format!("moved to {} as a dead letter, with its own id", queue.name)
+    } else {
+        format!("delivered to {}, as a copy with its own id", queue.name)
+    };
     TimelineEvent {
+        is_dead_letter,
         other_id: Some(copy.to_string()),
         ..event_at(at, "copied", queue, says)
     }
@@ -269,6 +308,15 @@ mod tests {
                 (6_000, "deleted"),
             ]
         );
+    }
+
+    #[test]
+    fn timeline_has_a_return_before_each_further_delivery() {
+        let deliveries = [(10, 1), (20, 1), (1_018, 2)];
+        let events = deliveries.map(|(at, count)| (at, received(count, Seconds(1))));
+        let life = life(events.to_vec(), 1_018);
+        let returns = life.iter().filter(|(_, says)| says.starts_with("returned"));
+        assert_eq!(returns.map(|(at, _)| *at).collect::<Vec<_>>(), [1_018]);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_queue::time::Millis;
-use zonemq_raft::{EntryKind, Group, MAX_RECENT_ENTRIES};
+use zonemq_raft::{Destination, EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
 use super::context::InspectionContext;
@@ -83,19 +83,22 @@ async fn find(
     Some((replicas.into_iter().nth(at)?, queue, message))
 }
 
-/// The message with its content as JSON, if a queue of these groups holds it.
+/// The message with its content, the ARN of its queue and the number of its group as JSON, if a queue of these groups holds
+/// it.
 pub(crate) async fn message_in(
     node: &InspectionContext,
     replicas: Replicas,
     id: MessageId,
 ) -> Option<Value> {
-    let (replica, _, message) = find(node, replicas, id).await?;
+    let (replica, queue, message) = find(node, replicas, id).await?;
     let group = &replica.group;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
     let content = replica.content_of(message.content).await;
     let links = node.config.links(None);
-    Some(json!(with_content(now, &message, content, Some(&links))))
+    let mut shown = json!(with_content(now, &message, content, Some(&links)));
+    (shown["queue_arn"], shown["group"]) = (json!(queue.arn()), json!(group.id().0));
+    Some(shown)
 }
 
 /// The whole body of a message, or why it cannot be read. `None` if no queue of these replicas holds the message.
@@ -125,7 +128,11 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
         let past =
             group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
         let sent = past.await.map(|past| past.found).unwrap_or_default();
-        let places: BTreeSet<ContentLocation> = sent.iter().map(|it| it.location).collect();
+        // A message that was moved back from a dead-letter queue also shares its content, but is no copy.
+        let published = sent
+            .iter()
+            .filter(|it| matches!(it.to, Destination::Topic(_)));
+        let places: BTreeSet<ContentLocation> = published.map(|it| it.location).collect();
         let mut index = sent
             .iter()
             .rfind(|it| !it.is_from_channel)

@@ -7,14 +7,15 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use serde_json::{Value, json};
-use zonemq_admin::messages::Peeked;
+use zonemq_admin::messages::{Peeked, Tally};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{AttributeContent, Content};
 use zonemq_queue::state::inspect::InspectedMessage;
+use zonemq_world::World;
 
-use super::channel_messages;
 use super::context::InspectionContext;
 use super::shown_message::with_content;
+use super::{channel_messages, message_groups};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
 use crate::cluster_query::large_views::bytes_in_view;
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
@@ -28,10 +29,12 @@ const DEFAULT_MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
 /// Once the listed messages of one partition have this size, its further messages are listed without their bodies.
 const BODIES_BYTES: usize = 2 << 20;
-/// A search stops after this many messages of one partition. The next request can continue from there.
+/// A search, or a count of message groups, stops after this many messages of one partition. The next request can continue
+/// from there.
 const MAX_SEARCHED: usize = 10_000;
 /// A search also stops after it has read this many bytes of one partition.
 const SEARCHED_BYTES: usize = 64 << 20;
+const NOT_INCLUDED: &str = "not included: the response has reached its size limit";
 
 /// A search text in lower case. A message matches if its id, message group, body or attributes contain it in any case.
 struct Search(String);
@@ -72,7 +75,7 @@ pub(super) async fn peek(
         envelope: text_in(&uri, "envelope").is_some_and(|it| it != "false"),
     };
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
-    let missing = || Refusal::not_found(format!("there is no queue {name} on this node"));
+    let missing = || Refusal::not_found(format!("there is no queue {name}"));
     let mut peeked = peek_all(&node, &queue, &query).await?.ok_or_else(missing)?;
     if query.after.is_none() && query.search.is_none() {
         peeked["in_channels"] = json!(channel_messages::of_queue(&node, &queue, query.limit).await);
@@ -94,7 +97,9 @@ async fn peek_all(
         .position(|it| first.is_some_and(|first| it.id.0 == first.0));
     let (mut all, mut rest) = (None::<Value>, query.clone());
     let mut left_out = LeftOut::none_of(routes.len());
-    for route in routes.split_off(first.unwrap_or(0)) {
+    let mut tally = None::<Tally>;
+    let mut routes = routes.split_off(first.unwrap_or(0)).into_iter();
+    for route in routes.by_ref() {
         let question = GroupQuery::Peek(queue.clone(), rest.clone());
         let part = question.ask(&node.router, route, |replica| {
             peek_in(node, replica, queue, &rest)
@@ -117,6 +122,12 @@ async fn peek_all(
             .as_array_mut()
             .map(std::mem::take)
             .unwrap_or_default();
+        if let Ok(next) = serde_json::from_value(part["tally"].take()) {
+            match &mut tally {
+                Some(tally) => tally.add(next),
+                None => tally = Some(next),
+            }
+        }
         rest.limit -= found.len().min(rest.limit);
         let searched = |it: &Value| it["searched"].as_u64().unwrap_or(0);
         let before = all.as_ref().map_or(0, searched);
@@ -131,6 +142,10 @@ async fn peek_all(
         if all["more"] == true {
             break;
         }
+    }
+    if let Some((all, mut tally)) = all.as_mut().zip(tally) {
+        tally.is_complete &= routes.next().is_none() && left_out.groups.is_empty();
+        all["tally"] = json!(tally);
     }
     if left_out.groups.is_empty() {
         return Ok(all);
@@ -160,27 +175,34 @@ pub(crate) async fn peek_in(
     let now = group.read(|state| state.queue_time(now));
     let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
     let links = query.envelope.then(|| node.config.links(None));
-    let mut messages = Vec::new();
+    let (mut messages, mut tally) = (Vec::new(), Tally::default());
     let (mut searched, mut read_bytes, mut body_bytes_shown) = (0, 0, 0);
-    'all: while messages.len() < limit && searched < MAX_SEARCHED && read_bytes < SEARCHED_BYTES {
-        let seen = next(last, limit - messages.len())?;
+    // A search goes on when its page is full, to count the other matches.
+    let (most, mut counted_until) = (search.as_ref().map_or(limit, |_| MAX_SEARCHED), last);
+    'all: while tally.messages < most {
+        let seen = next(counted_until, MAX_MESSAGES.min(most - tally.messages))?;
         if seen.is_empty() {
             break;
         }
         for message in seen {
-            (searched, last) = (searched + 1, Some(message.key));
+            (tally.messages, counted_until) = (tally.messages + 1, Some(message.key));
+            let is_on_page = messages.len() < limit;
+            if is_on_page {
+                (searched, last) = (tally.messages, counted_until);
+            }
             let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
                 replica.content_of(message.content).await
             } else {
-                Err("not included: the response has reached its size limit".to_owned())
+                Err(NOT_INCLUDED.to_owned())
             };
             let size = content.as_ref().map_or(0, bytes_in_view);
             read_bytes += size;
             let is_found = |search: &Search| search.matches(&message, content.as_ref().ok());
-            if search.as_ref().is_none_or(is_found) {
+            let is_found = search.as_ref().is_none_or(is_found);
+            tally.matching += usize::from(is_found);
+            if is_found && is_on_page {
                 if body_bytes_shown >= BODIES_BYTES {
-                    content =
-                        Err("not included: the response has reached its size limit".to_owned());
+                    content = Err(NOT_INCLUDED.to_owned());
                 }
                 body_bytes_shown += size;
                 messages.push(with_content(now, &message, content, links.as_ref()));
@@ -190,8 +212,19 @@ pub(crate) async fn peek_in(
             }
         }
     }
+    tally.is_complete = next(counted_until, 1)?.is_empty();
+    let tally = if search.is_some() {
+        Some(tally)
+    } else if queue.is_fifo() {
+        let (state, queue, after) = (group.read(Clone::clone), queue.clone(), query.after);
+        let count = move || message_groups::count(&state, &queue, after, MAX_SEARCHED, now);
+        node.world.compute(count).await.flatten()
+    } else {
+        None
+    };
     Some(json!(Peeked {
         more: !next(last, 1)?.is_empty(),
+        tally,
         queue: queue.name.clone(),
         node: node.config.id,
         applied_index,

@@ -12,7 +12,7 @@ use zonemq_queue::ids::QueueKey;
 use super::backlog::Condition;
 use super::context::InspectionContext;
 use super::dead_letter_sources;
-use super::queue_ranking::{Rank, Ranked, SourcesByQueue};
+use super::queue_ranking::{Rank, Ranked, Sources};
 use super::queue_report::{QueueReport, backlog_of};
 use crate::cluster_query::group_queries::Replicas;
 use crate::cluster_query::large_views::as_text;
@@ -78,7 +78,7 @@ struct WithCondition {
     condition: Condition,
 }
 
-fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQueue) -> Ranked {
+fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &Sources) -> Ranked {
     let backlog = backlog_of(replica, &reading, elsewhere);
     let rates = backlog.rates;
     let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
@@ -101,7 +101,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &SourcesByQ
 }
 
 /// All queues of clients in this node's replicas, in the order in which they are listed. The result is cached.
-fn all_queues(node: &InspectionContext, elsewhere: &SourcesByQueue) -> Arc<Vec<Ranked>> {
+fn all_queues(node: &InspectionContext, elsewhere: &Sources) -> Arc<Vec<Ranked>> {
     let mut latest = node.queue_readings.ranked.lock();
     if let Some((at, all)) = &*latest
         && at.elapsed()
@@ -129,7 +129,7 @@ pub(crate) async fn part_in(
     replicas: Replicas,
     query: &QueueQuery,
 ) -> PagePart {
-    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let elsewhere = dead_letter_sources::elsewhere(node).await;
     let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
     let all = here.iter().filter_map(|queue| {
         let group = directory.group_of_queue(&queue.reading.key);
@@ -158,7 +158,7 @@ pub(crate) async fn part_for_homes(
     if !replica.has_applied_its_log() {
         return None;
     }
-    let elsewhere = dead_letter_sources::in_other_groups(node).await;
+    let elsewhere = dead_letter_sources::elsewhere(node).await;
     let (state, directory) = (replica.group.read(Clone::clone), node.groups.directory());
     let queues = state.spread_queues().map(|(queue, _)| queue);
     let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
@@ -175,7 +175,7 @@ fn part_of(
     node: &InspectionContext,
     all: &[(&Ranked, &Arc<LeaderService>)],
     query: &QueueQuery,
-    elsewhere: &SourcesByQueue,
+    elsewhere: &Sources,
 ) -> PagePart {
     let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
     let matching = || {

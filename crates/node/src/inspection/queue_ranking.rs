@@ -15,14 +15,28 @@ use crate::statistics::queue_history::QueueReading;
 #[derive(Debug, Default)]
 pub(crate) struct QueueReadings {
     pub(super) ranked: Latest<Vec<Ranked>>,
-    pub(super) sources: Latest<SourcesByQueue>,
+    pub(super) sources: Latest<Sources>,
 }
 
 /// A cached value, with the time at which it was computed.
 type Latest<T> = Mutex<Option<(Instant, Arc<T>)>>;
 
-/// Dead-letter queues with their sources in other groups.
-pub(super) type SourcesByQueue = BTreeMap<QueueKey, Vec<QueueKey>>;
+/// The sources of dead-letter queues that their own replicas cannot look up, by dead-letter queue.
+#[derive(Debug, Default)]
+pub(super) struct Sources {
+    /// Source queues in other groups.
+    pub(super) queues: BTreeMap<QueueKey, Vec<QueueKey>>,
+    pub(super) topics: BTreeMap<QueueKey, Vec<SourceTopic>>,
+}
+
+/// A topic with a subscription that uses a dead-letter queue. Tools read it, so its format must stay stable.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SourceTopic {
+    pub(super) name: String,
+    pub(super) arn: String,
+    /// Why the subscription has not got its latest messages, if the leader knows that.
+    pub(super) reason: Option<String>,
+}
 
 #[derive(Debug)]
 pub(super) struct Ranked {

@@ -10,7 +10,7 @@ use super::backlog::{Backlog, Condition, Reason, duration};
 use super::context::InspectionContext;
 use super::dead_letter_sources;
 use super::dead_letter_sources::MAX_SOURCES;
-use super::queue_ranking::SourcesByQueue;
+use super::queue_ranking::{SourceTopic, Sources};
 use crate::cluster_query::left_out::lacks_partition;
 use crate::leader::service::LeaderService;
 use crate::queue_readings::read_queue;
@@ -43,11 +43,17 @@ pub(crate) struct QueueReport {
     dead_letter_queue: Option<String>,
     /// Up to [`MAX_SOURCES`] queues that use this one as their dead-letter queue.
     dead_letter_sources: Vec<String>,
+    /// Up to [`MAX_SOURCES`] topics with a subscription that uses it as its dead-letter queue.
+    #[serde(default)]
+    dead_letter_topics: Vec<SourceTopic>,
     needs_attention: bool,
     /// Why the queue needs attention.
     condition: Option<Condition>,
     /// Why messages wait, in a few words. Empty if none wait, or if the reason is unknown.
     reason: String,
+    /// The same as a name, such as `in_flight`.
+    #[serde(default)]
+    reason_code: String,
 }
 
 /// One partition of a spread queue. Tools read it, so its format must stay stable.
@@ -62,11 +68,11 @@ struct PartitionReport {
     uncounted: bool,
 }
 
-/// Gathers the facts that explain a queue's backlog. `elsewhere` has the dead-letter queues with sources in other groups.
+/// Gathers the facts that explain a queue's backlog. `elsewhere` has the sources that its replica lacks.
 pub(super) fn backlog_of(
     leader: &LeaderService,
     reading: &QueueReading,
-    elsewhere: &SourcesByQueue,
+    elsewhere: &Sources,
 ) -> Backlog {
     let (key, holds) = (&reading.key, reading.holds);
     let (now, status) = (leader.group.time().now(), leader.group.status());
@@ -104,8 +110,9 @@ pub(super) fn backlog_of(
     backlog.idle_millis = since.map(|since| now.millis_since(since));
     let is_locked = key.is_fifo() && holds.visible > 0 && !others.clone().any(|it| it.can_receive);
     let readiness = is_locked.then(|| leader.readiness(key));
-    backlog.is_dead_letter_queue =
-        elsewhere.contains_key(key) || leader.group.read(|state| state.is_dead_letter_queue(key));
+    backlog.is_dead_letter_queue = elsewhere.queues.contains_key(key)
+        || elsewhere.topics.contains_key(key)
+        || leader.group.read(|state| state.is_dead_letter_queue(key));
     if let Some(Readiness::At(free)) = readiness {
         backlog.locked_millis = Some(free.millis_since(now));
     }
@@ -116,7 +123,7 @@ impl QueueReport {
     pub(super) fn of(
         replica: &LeaderService,
         reading: &QueueReading,
-        elsewhere: &SourcesByQueue,
+        elsewhere: &Sources,
     ) -> QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
         let backlog = backlog_of(replica, reading, elsewhere);
@@ -126,10 +133,11 @@ impl QueueReport {
         } = replica
             .group
             .read(|state| state.dead_letter_links(key, MAX_SOURCES));
-        sources.extend(elsewhere.get(key).into_iter().flatten().cloned());
+        sources.extend(elsewhere.queues.get(key).into_iter().flatten().cloned());
         sources.sort();
         sources.dedup();
         sources.truncate(MAX_SOURCES);
+        let topics = elsewhere.topics.get(key).cloned().unwrap_or_default();
         let others = replica
             .other_partitions(key)
             .into_iter()
@@ -168,7 +176,9 @@ impl QueueReport {
             dead_letter_queue: target.map(|target| target.name),
             needs_attention: backlog.needs_attention(),
             condition: backlog.condition(),
-            reason: reason(&backlog, &sources),
+            reason: reason(&backlog, &sources, &topics),
+            reason_code: backlog.reason().code().to_owned(),
+            dead_letter_topics: topics,
             dead_letter_sources: sources.into_iter().map(|source| source.name).collect(),
         }
     }
@@ -191,7 +201,7 @@ impl QueueReport {
         if lacks_partition(&node.groups, replica, queue) {
             return None;
         }
-        let elsewhere = dead_letter_sources::in_other_groups(node).await;
+        let elsewhere = dead_letter_sources::elsewhere(node).await;
         let reading = read_queue(replica, queue)?;
         let mut report = QueueReport::of(replica, &reading, &elsewhere);
         if let Reason::Locked(_) = backlog_of(replica, &reading, &elsewhere).reason()
@@ -203,10 +213,11 @@ impl QueueReport {
     }
 }
 
-fn reason(backlog: &Backlog, sources: &[QueueKey]) -> String {
+fn reason(backlog: &Backlog, sources: &[QueueKey], topics: &[SourceTopic]) -> String {
     let reason = backlog.reason();
-    match (reason, sources) {
-        (Reason::DeadLetters, [source]) => format!("{reason} of {}", source.name),
+    match (reason, sources, topics) {
+        (Reason::DeadLetters, [source], []) => format!("{reason} of {}", source.name),
+        (Reason::DeadLetters, [], [topic]) => format!("{reason} of the topic {}", topic.name),
         _ => reason.to_string(),
     }
 }

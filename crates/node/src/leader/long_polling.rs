@@ -146,6 +146,7 @@ impl WaitLists {
             }
             Event::ClockAdvanced => self.wake_all(),
             Event::Published { .. }
+            | Event::PublishedAgain { .. }
             | Event::Moved(_)
             | Event::FannedOut(_)
             | Event::Appended { .. }

@@ -183,10 +183,14 @@ impl MessageCounters {
                     queue,
                     message,
                     original,
+                    is_dead_letter,
                 } => {
-                    let (original, copy) = (*original, *message);
-                    self.events
-                        .record(now, queue, [EventKind::Copied { original, copy }]);
+                    let copied = EventKind::Copied {
+                        original: *original,
+                        copy: *message,
+                        is_dead_letter: *is_dead_letter,
+                    };
+                    self.events.record(now, queue, [copied]);
                     // The hidden queues of HTTP subscriptions are not counted.
                     if queue.is_outbox() {
                         continue;
@@ -196,6 +200,7 @@ impl MessageCounters {
                         counters.counters.sent.fetch_add(1, Ordering::Relaxed);
                     }
                 }
+                Event::PublishedAgain { original } => self.events.record_duplicate(now, *original),
                 Event::FannedOut(report) => self.events.record_report(now, report),
                 Event::Deduplicated { queue } => {
                     if let Some(counters) = self.counters(queue) {
@@ -403,6 +408,7 @@ mod tests {
             queue: Arc::new(queue.clone()),
             message: MessageId(1),
             original: MessageId(2),
+            is_dead_letter: false,
         };
         let events = [&queue_key("a"), &outbox, &queue_key("b"), &queue_key("a")].map(published);
         message_counters.count_applied(&events, Millis(1));

@@ -62,6 +62,8 @@ pub(crate) enum EventKind {
         /// Whether a copy is in a queue, or on its way to one.
         is_taken: bool,
     },
+    /// A FIFO topic has dropped a duplicate of this message.
+    PublishedAgain(MessageId),
     NotCopied {
         original: MessageId,
         why: Miss,
@@ -70,6 +72,8 @@ pub(crate) enum EventKind {
     Copied {
         original: MessageId,
         copy: MessageId,
+        /// Whether the copy is in the dead-letter queue of its subscription.
+        is_dead_letter: bool,
     },
     Received {
         message: MessageId,
@@ -120,6 +124,14 @@ impl MessageEvents {
             let queue = Some(Arc::clone(queue));
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
+    }
+
+    /// Records that a FIFO topic has dropped a duplicate of a message.
+    pub(crate) fn record_duplicate(&self, at: Millis, original: MessageId) {
+        let mut buffer = self.0.lock();
+        let (queue, kind) = (None, EventKind::PublishedAgain(original));
+        let most = buffer.limit.unwrap_or(MAX_EVENTS);
+        buffer.push(MessageEvent { at, queue, kind }, most);
     }
 
     /// Records a publish, and the subscribers that get no copy of it.
@@ -183,11 +195,28 @@ impl MessageEvents {
         let mut events = Vec::new();
         // The queue and key under which the message was last received. Later deletes name only these.
         let mut location = None;
+        // For the dead letter of a subscription: the published message, whose rejection is the reason.
+        let mut rejected = None;
         let since = self.for_each(|event| {
             if event.is_of(id, location.as_ref()) {
-                if let EventKind::Received { key, .. } = &event.kind {
-                    location = event.queue.clone().map(|queue| (queue, *key));
+                match &event.kind {
+                    EventKind::Received { key, .. } => {
+                        location = event.queue.clone().map(|queue| (queue, *key));
+                    }
+                    EventKind::Copied {
+                        original,
+                        is_dead_letter: true,
+                        ..
+                    } => rejected = Some(*original),
+                    _ => {}
                 }
+                events.push(event.clone());
+            } else if let EventKind::NotCopied {
+                original,
+                why: Miss::Rejected(_),
+            } = &event.kind
+                && rejected == Some(*original)
+            {
                 events.push(event.clone());
             }
         });
@@ -217,12 +246,13 @@ impl MessageEvent {
         match &self.kind {
             EventKind::Sent(message)
             | EventKind::DeletedById(message)
+            | EventKind::PublishedAgain(message)
             | EventKind::Published { message, .. }
             | EventKind::NotCopied {
                 original: message, ..
             }
             | EventKind::Received { message, .. } => *message == id,
-            EventKind::Copied { original, copy } => *original == id || *copy == id,
+            EventKind::Copied { original, copy, .. } => *original == id || *copy == id,
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
             EventKind::Hidden { key, .. } | EventKind::Deleted(key) => location
                 .is_some_and(|(queue, known)| known == key && Some(queue) == self.queue.as_ref()),

@@ -1,6 +1,7 @@
 //! Counts the messages that were published to each topic while this node led, and their result in each subscription.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -86,6 +87,15 @@ enum Failure {
     Endpoint(String),
 }
 
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failure::Queue(queue, why) => write!(f, "the queue {} {why}", queue.arn()),
+            Failure::Endpoint(why) => write!(f, "the endpoint has not taken a message: {why}"),
+        }
+    }
+}
+
 impl SubscriptionTraffic {
     /// Why the subscription does not get its messages, and whether that needs attention. The text quotes no value of a
     /// message. A problem that was repaired meanwhile, by another filter or by creating the queue, needs no attention.
@@ -103,10 +113,7 @@ impl SubscriptionTraffic {
             Failure::Queue(queue, Rejection::NoQueue) if has_queue => {
                 (format!("the queue {} did not exist yet", queue.name), false)
             }
-            Failure::Queue(queue, why) => (format!("the queue {} {why}", queue.arn()), true),
-            Failure::Endpoint(why) => {
-                (format!("the endpoint has not taken a message: {why}"), true)
-            }
+            _ => (failure.to_string(), true),
         });
         // If both are equally urgent, the filter's reason wins, since the filter stops messages first.
         failure
@@ -203,6 +210,13 @@ impl TopicCounts {
 
     pub(crate) fn of(&self, topic: &TopicKey) -> TopicTraffic {
         self.0.lock().get(topic).cloned().unwrap_or_default()
+    }
+
+    /// Why a subscription has not taken a message since its last delivery.
+    pub(crate) fn failure_of(&self, topic: &TopicKey, id: SubscriptionId) -> Option<String> {
+        let all = self.0.lock();
+        let failure = all.get(topic)?.subscriptions.get(&id)?.failure.as_ref();
+        failure.map(ToString::to_string)
     }
 
     /// Reads the counts of each topic that has any.

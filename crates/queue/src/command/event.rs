@@ -29,7 +29,11 @@ pub enum Event {
         message: MessageId,
         /// The id that the publisher has received.
         original: MessageId,
+        /// Whether the queue is the dead-letter queue of a subscription, whose own queue has rejected the message.
+        is_dead_letter: bool,
     },
+    /// A FIFO topic has dropped a duplicate of the message with this id.
+    PublishedAgain { original: MessageId },
     /// Reports which subscriptions have received a published message, and why the others have not.
     FannedOut(Box<DeliveryReport>),
     /// A FIFO queue has dropped a duplicate, which was sent to it or came from a topic.

@@ -238,7 +238,7 @@ impl State {
             return Some(Offered::Duplicate);
         }
         let visible = partition.messages.take_became_receivable();
-        context.report_published(&to.queue, copy.identity.id, published.id, visible);
+        context.report_published(to, copy.identity.id, published.id, visible);
         let delay = partition.attributes.delay;
         if delay > Seconds(0) {
             context.report_visible_at(&to.queue, clock.stamp_of(now + delay));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use zonemq_bug_injection::{Bug, is_injected};
 
-use crate::command::{CommandError, Decisions, Outcome, Reply};
+use crate::command::{CommandError, Decisions, Event, Outcome, Reply};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::{Content, ContentLocation, LoggedMessage, SentMessage};
 use crate::messages::deduplication::{self, DeduplicationIds, DeduplicationKey};
@@ -69,6 +69,9 @@ impl State {
                 match self.topics.order_of(key).admit(now, id, accepted.id) {
                     Admission::New(numbered) => accepted = numbered,
                     Admission::Duplicate(original) => {
+                        context.events.push(Event::PublishedAgain {
+                            original: original.id,
+                        });
                         sent.push(Ok(original));
                         continue;
                     }

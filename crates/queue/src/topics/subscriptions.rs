@@ -35,6 +35,13 @@ impl Topics {
         self.dead_letter_queues.get(&(topic.clone(), id))
     }
 
+    /// All subscriptions that have a dead-letter queue, each with that queue.
+    pub fn dead_letter_queues(
+        &self,
+    ) -> impl Iterator<Item = (&(TopicKey, SubscriptionId), &QueueKey)> {
+        self.dead_letter_queues.iter()
+    }
+
     /// Whether a subscription waits for confirmation by its endpoint.
     pub(crate) fn is_pending(&self, topic: &TopicKey, id: SubscriptionId) -> bool {
         let endpoint = self.http_endpoints.get(&(topic.clone(), id));

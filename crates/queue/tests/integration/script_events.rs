@@ -10,6 +10,7 @@ pub(crate) fn print_event(event: &Event) -> String {
         Event::QueueDeleted { queue } => format!("{} is gone", queue.name),
         Event::QueueSpread { queue } => format!("{} is spread", queue.name),
         Event::Published { queue, .. } => format!("{} got a message of a topic", queue.name),
+        Event::PublishedAgain { .. } => "the topic drops a duplicate".to_owned(),
         Event::FannedOut(report) => print_report(report),
         Event::Moved(moved) => format!(
             "a message moved from {} to {}",

@@ -65,6 +65,8 @@ pub(crate) fn start(
     let mut command = server("node", folder, &log_file(folder, node), lifetime)?;
     command
         .arg("--enable-faults")
+        .arg("--stopped-nodes")
+        .arg(folder.faults_file())
         // `up` decides whether to show them.
         .arg("--hints=on")
         .args(["--cluster", &cluster.name])

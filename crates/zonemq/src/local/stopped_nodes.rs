@@ -2,11 +2,12 @@
 //! says which processes were stopped on purpose, and until when. Numbers of faults are given here.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use serde::{Deserialize, Serialize};
+pub(crate) use zonemq_admin::stopped_nodes::{Record, StopKind, Stopped};
+use zonemq_console::StoppedNodes;
 use zonemq_world::{Clock, World, real::RealWorld};
 
 use crate::files::durable_file::ignore_missing;
@@ -19,49 +20,10 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The contents of `faults.json`.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Record {
-    /// The last number that was assigned to a fault.
-    pub(crate) last_number: u64,
-    pub(crate) stopped: Vec<Stopped>,
-}
-
-impl Record {
-    /// Assigns a number higher than all that nodes use.
-    pub(crate) fn next_number(&mut self, least: u64) -> u64 {
-        self.last_number = self.last_number.max(least) + 1;
-        self.last_number
-    }
-}
-
-/// Processes that were stopped by a fault.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Stopped {
-    pub(crate) number: u64,
-    pub(crate) words: String,
-    pub(crate) how: StopKind,
-    /// Nodes that are still stopped.
-    pub(crate) nodes: Vec<u64>,
-    pub(crate) until_unix_millis: Option<u64>,
-}
-
-/// How processes were stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum StopKind {
-    /// By SIGKILL; undone by a restart.
-    Killed,
-    /// By SIGSTOP; undone by SIGCONT.
-    Paused,
-}
-
-impl Stopped {
-    /// Remaining time; `None` if the fault has no end.
-    pub(crate) fn left(&self) -> Option<Duration> {
-        let until = self.until_unix_millis?;
-        Some(Duration::from_millis(until.saturating_sub(now_millis())))
-    }
+/// The remaining time of a fault; `None` if it has no end.
+pub(crate) fn left(stopped: &Stopped) -> Option<Duration> {
+    let until = stopped.until_unix_millis?;
+    Some(Duration::from_millis(until.saturating_sub(now_millis())))
 }
 
 /// The end of a period that starts now.
@@ -75,10 +37,18 @@ fn now_millis() -> u64 {
 
 /// Reads the file. A missing or damaged file counts as empty, because undoing faults must always work.
 pub(crate) fn read(folder: &DataFolder) -> Record {
-    fs::read(folder.faults_file())
-        .ok()
-        .and_then(|text| serde_json::from_slice(&text).ok())
-        .unwrap_or_default()
+    FaultsFile(Some(folder.faults_file())).read()
+}
+
+/// The place of the file. Only the nodes of a local cluster have one.
+pub(crate) struct FaultsFile(pub(crate) Option<PathBuf>);
+
+impl StoppedNodes for FaultsFile {
+    fn read(&self) -> Record {
+        let text = self.0.as_ref().and_then(|path| fs::read(path).ok());
+        text.and_then(|text| serde_json::from_slice(&text).ok())
+            .unwrap_or_default()
+    }
 }
 
 /// Changes the file under its lock.

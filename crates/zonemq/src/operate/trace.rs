@@ -363,10 +363,9 @@ mod tests {
         let mut first = trace(true, Some(message));
         let event = |at_millis, says: &str| TimelineEvent {
             at_millis,
-            event: String::new(),
             queue: "work".to_owned(),
             says: says.to_owned(),
-            other_id: None,
+            ..TimelineEvent::default()
         };
         if let Some(trace) = &mut first.trace {
             trace.life.push(event(500, "sent to work"));

@@ -210,6 +210,9 @@ pub(crate) struct NodeArgs {
     /// Initial faults as JSON
     #[arg(long, hide = true, value_name = "JSON", requires = "enable_faults")]
     pub(crate) active_faults: Option<String>,
+    /// The file in which `zonemq fault` lists killed and paused nodes, for the console
+    #[arg(long, hide = true, value_name = "FILE", requires = "enable_faults")]
+    pub(crate) stopped_nodes: Option<PathBuf>,
 }
 
 impl NodeArgs {

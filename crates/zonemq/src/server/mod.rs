@@ -11,6 +11,7 @@ pub(crate) mod router;
 pub(crate) mod threads;
 
 use std::mem::ManuallyDrop;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -57,6 +58,7 @@ use crate::files::node_folder::{
 };
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
+use crate::local::stopped_nodes::FaultsFile;
 use crate::options::{Auth, Switch};
 use crate::setup::image;
 use crate::terminal::read_progress;
@@ -138,7 +140,8 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         // No request has been accepted yet.
         () = stop.received() => return Ok(()),
     };
-    let console = zonemq_console::start(&node.inspector());
+    let stopped = Arc::new(FaultsFile(args.stopped_nodes.clone()));
+    let console = zonemq_console::start(&node.inspector(), stopped);
     let node = node.serve(console);
     info!(release = RELEASE, node = me.id, zone = me.zone, api = %me.api, peer = %me.peer, "started");
 

@@ -6,6 +6,7 @@ use zonemq_admin::prediction::names;
 
 use super::target_cluster::TargetCluster;
 use crate::failure::Failure;
+use crate::local::stopped_nodes;
 use crate::options::ClusterArgs;
 use crate::terminal::output::print_line;
 use crate::terminal::table;
@@ -38,8 +39,7 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
     let stopped = target.stopped().into_iter();
     let stopped = stopped.map(|stopped| Line {
         number: stopped.number,
-        left_millis: stopped
-            .left()
+        left_millis: stopped_nodes::left(&stopped)
             .map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
         fault: stopped.words,
         nodes: stopped.nodes,

@@ -110,7 +110,7 @@ pub(super) async fn undo_when_due(number: u64, flags: &ChangeFlags) -> Result<()
         let Some(stopped) = stopped.iter().find(|it| it.number == number) else {
             return Ok(());
         };
-        match stopped.left() {
+        match stopped_nodes::left(stopped) {
             None => return Ok(()),
             Some(left) if left.is_zero() => return undo(number, flags).await,
             Some(left) => tokio::time::sleep(left.min(POLL_INTERVAL)).await,

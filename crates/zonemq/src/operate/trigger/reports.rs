@@ -19,6 +19,8 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 /// A node that wants the operator's signature is asked again after this time.
 const AFTER_REFUSAL: Duration = Duration::from_mins(1);
+/// For this long, the state of a function has the error of a failed call, even if later calls succeed.
+const RECENT: Duration = Duration::from_mins(1);
 /// Of the calls that wait for a post, as JSON. A node takes twice as much.
 const MAX_WAITING_BYTES: usize = 1 << 20;
 
@@ -38,7 +40,7 @@ pub(crate) struct Reports {
 #[derive(Debug, Default)]
 struct Function {
     state: FunctionState,
-    failed_calls: u64,
+    last_failure: Option<Instant>,
     /// Messages of a topic that have failed in their last attempt.
     dropped: u64,
     /// It stays after a success.
@@ -81,7 +83,8 @@ impl Reports {
         };
         let error = one_line(reason);
         let is_dropped = matches!(notice, Notice::AttemptFailed { retry_in: None, .. });
-        function.failed_calls += 1;
+        function.state.failed_calls += 1;
+        function.last_failure = Some(Instant::from_std(*ended));
         function.dropped += u64::from(is_dropped);
         function.last_error.clone_from(&error);
         function.state.failing = Some(error.clone());
@@ -128,7 +131,7 @@ impl Reports {
         let mut lines = Vec::new();
         for function in &self.functions {
             let (name, error) = (&function.state.name, &function.last_error);
-            match function.failed_calls {
+            match function.state.failed_calls {
                 0 => {}
                 1 => lines.push(format!("1 call of the function {name} failed: {error}")),
                 count => lines.push(format!(
@@ -147,7 +150,13 @@ impl Reports {
 
     /// The current state of each function.
     pub(crate) fn states(&self) -> Vec<FunctionState> {
-        self.functions.iter().map(|it| it.state.clone()).collect()
+        let state = |it: &Function| FunctionState {
+            recent_error: (it.last_failure)
+                .filter(|at| at.elapsed() < RECENT)
+                .map(|_| it.last_error.clone()),
+            ..it.state.clone()
+        };
+        self.functions.iter().map(state).collect()
     }
 }
 
@@ -282,6 +291,7 @@ mod tests {
         assert_eq!(failing(&reports).as_deref(), Some("no card"));
         reports.note(0, &Notice::Recovered);
         assert_eq!(failing(&reports), None);
+        assert_eq!(reports.states()[0].recent_error.as_deref(), Some("no card"));
         let summary = ["1 call of the function charge failed: no card"];
         assert_eq!(reports.summary(), summary);
     }

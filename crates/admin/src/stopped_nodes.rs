@@ -1,0 +1,43 @@
+//! The faults that have killed or paused nodes of a local cluster. `zonemq fault` writes them to a file, and the console
+//! reads that.
+
+#![allow(missing_docs, reason = "plain data")]
+
+use serde::{Deserialize, Serialize};
+
+/// The contents of `faults.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Record {
+    /// The last number that was assigned to a fault.
+    pub last_number: u64,
+    pub stopped: Vec<Stopped>,
+}
+
+impl Record {
+    /// Assigns a number higher than all that nodes use.
+    pub fn next_number(&mut self, least: u64) -> u64 {
+        self.last_number = self.last_number.max(least) + 1;
+        self.last_number
+    }
+}
+
+/// Processes that were stopped by a fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stopped {
+    pub number: u64,
+    pub words: String,
+    pub how: StopKind,
+    /// Nodes that are still stopped.
+    pub nodes: Vec<u64>,
+    pub until_unix_millis: Option<u64>,
+}
+
+/// How processes were stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StopKind {
+    /// By SIGKILL; undone by a restart.
+    Killed,
+    /// By SIGSTOP; undone by SIGCONT.
+    Paused,
+}

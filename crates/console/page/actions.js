@@ -1,0 +1,124 @@
+// Everything that a button does to the cluster goes through `Actions`. One press has at most one effect: the second click
+// of a double click is dropped, and so is a press while the same action is still open. A result is shown only as long as
+// its question stands.
+
+import { button } from "./controls.js";
+import { element, say } from "./elements.js";
+import { NoAnswer } from "./requests.js";
+
+// Some touch screens report a double tap as two single clicks. Its second tap comes within this time.
+const DOUBLE_TAP_MILLIS = 500;
+
+/** @typedef {undefined | string | (string | Node)[]} Result A sentence, as a text or in parts. */
+
+// Whether the last single click or key has begun an action, or opened a dialog.
+let hasActed = false;
+
+/** @type {(event: Event, isRepeated: boolean) => void} */
+function dropRepetition(event, isRepeated) {
+  if (!isRepeated) hasActed = false;
+  if (!hasActed) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+// The second click may land on anything that has appeared under the pointer meanwhile.
+for (const type of /** @type {const} */ (["mousedown", "click"]))
+  addEventListener(
+    type,
+    (event) => event.detail > 0 && dropRepetition(event, event.detail > 1),
+    true,
+  );
+addEventListener(
+  "keydown",
+  (event) => dropRepetition(event, event.repeat && event.key === "Enter"),
+  true,
+);
+
+/** @param {Error} error */
+const wordsOf = (error) =>
+  error instanceof NoAnswer
+    ? `This may have happened, so check before you repeat it: ${error.message}`
+    : error.message;
+
+/** The actions of one part of the page, which share the place for their results. */
+export class Actions {
+  #open = new Set();
+  #question = {};
+
+  /**
+   * @param {Element} place
+   * @param {{ outdate?: () => void, refresh?: () => void }} hooks `outdate` removes earlier results that stand elsewhere, and
+   * `refresh` asks again for what an action may have changed.
+   */
+  constructor(place, { outdate = () => {}, refresh = () => {} } = {}) {
+    this.place = place;
+    this.outdate = outdate;
+    this.refresh = refresh;
+  }
+
+  /** Removes the results, also those that are still to come. */
+  clear() {
+    this.#question = {};
+    say(this.place, "", "");
+    this.outdate();
+  }
+
+  /** Does something, unless the action of this name is open. Resolves with whether it has succeeded.
+   * @param {unknown} name
+   * @param {(isCurrent: () => boolean) => Promise<Result>} work
+   * @param {Element} [problem] The place for an error, as long as it is in the page. */
+  async run(name, work, problem = undefined) {
+    hasActed = true;
+    if (this.#open.has(name)) return false;
+    this.#open.add(name);
+    this.clear();
+    if (problem !== undefined) say(problem, "");
+    const question = this.#question;
+    const isCurrent = () => question === this.#question;
+    try {
+      const result = await work(isCurrent);
+      if (isCurrent()) this.place.append(...[result ?? []].flat());
+      return true;
+    } catch (error) {
+      if (problem?.isConnected) say(problem, wordsOf(error));
+      else if (isCurrent()) say(this.place, wordsOf(error), "bad");
+      return false;
+    } finally {
+      this.#open.delete(name);
+      this.refresh();
+    }
+  }
+
+  /** A dialog with these fields. It stays open, with all that was typed, until `work` has succeeded.
+   * @type {(title: string, fields: Node[], verb: string, work: (form: any) => Promise<Result>) => void} */
+  ask(title, fields, verb, work) {
+    this.#dialog(title, fields, element("button", { class: "filled" }, verb), work);
+  }
+
+  /** Asks before it does what cannot be undone.
+   * @type {(question: string, details: string, verb: string, work: () => Promise<Result>) => void} */
+  confirm(question, details, verb, work) {
+    const sure = element("button", { class: "sure", disabled: true }, verb);
+    setTimeout(() => sure.removeAttribute("disabled"), DOUBLE_TAP_MILLIS);
+    this.#dialog(question, [element("p", {}, details)], sure, work);
+  }
+
+  /** @type {(title: string, fields: Node[], submit: Element, work: (form: any) => Promise<Result>) => void} */
+  #dialog(title, fields, submit, work) {
+    hasActed = true;
+    if (document.querySelector("dialog[open]") !== null) return;
+    const problem = element("p", { class: "bad", role: "alert" });
+    const cancel = button("Cancel", () => dialog.close(), "end");
+    const buttons = element("div", { class: "row" }, cancel, submit);
+    const parts = [element("h2", {}, title), ...fields, problem, buttons];
+    const form = element("form", { class: "fields" }, ...parts);
+    const dialog = element("dialog", { "aria-label": title, close: () => dialog.remove() }, form);
+    form.addEventListener("submit", async (event) => {
+      event.preventDefault();
+      if (await this.run(dialog, () => work(form.elements), problem)) dialog.close();
+    });
+    document.body.append(dialog);
+    dialog.showModal();
+  }
+}

@@ -1,0 +1,95 @@
+// The faults since the lab was first opened, whoever has begun them, each with its own prediction and result.
+
+import { allFaults, cluster, whenChanged } from "./cluster.js";
+import { severity } from "./diagnosis.js";
+import { availability, leaders, outcome, predict, situation, withFault } from "./outlook.js";
+
+// What a fault causes may end a little later than the fault.
+const AFTER_MILLIS = 3000;
+const MOST_ENDED = 4;
+// A node is silent for a moment before its kill is listed. So many pictures reach back further.
+const MOST_PICTURES = 50;
+
+/**
+ * @typedef {object} KnownFault
+ * @property {string} key
+ * @property {Record<string, any>} fault As it was last listed.
+ * @property {number} from When this page first saw it.
+ * @property {number | null} to
+ * @property {object[] | undefined} leaders The leaders before it, unless it is older than the page.
+ * @property {string} predicted
+ * @property {string} observed
+ * @property {{ millis: number, words: string }} outage The time in which any queue was unavailable meanwhile.
+ * @property {boolean} isSettled Whether its result is final.
+ * @property {number} [gap] The longest time without an acknowledged send, if the load was running.
+ */
+
+/** @type {KnownFault[]} Oldest first. */
+export const knownFaults = [];
+const pictures = [];
+/** Predictions that were made before their faults began, by the words of the fault.
+ * @type {Map<string, string>} */
+export const foretold = new Map();
+let notedAt = 0;
+
+/** Numbers are used again.
+ * @param {Record<string, any>} fault */
+const keyOf = ({ number, words }) => `${number} ${words}`;
+
+/** @type {(fault: Record<string, any>, now: number) => void} */
+function begin(fault, now) {
+  const key = keyOf(fault);
+  const wasRunning = ({ id, state }) => state === "running" || !fault.nodes?.includes(id);
+  const before = pictures.findLast(
+    (it) => !it.keys.includes(key) && it.situation.nodes.every(wasRunning),
+  );
+  /** @type {KnownFault} */
+  const known = {
+    key,
+    fault,
+    from: now,
+    to: null,
+    leaders: before?.leaders,
+    predicted: foretold.get(fault.words) ?? "",
+    observed: "",
+    outage: { millis: 0, words: "" },
+    isSettled: false,
+  };
+  // What follows now is the result of the new fault.
+  for (const earlier of knownFaults) earlier.isSettled = earlier.to !== null;
+  knownFaults.push(known);
+  if (foretold.delete(fault.words)) return;
+  // Several faults can begin between two pictures.
+  const unseen = allFaults().filter(
+    (it) => it.number < fault.number && !before?.keys.includes(keyOf(it)),
+  );
+  const then = before ? unseen.reduce(withFault, before.situation) : situation(fault.number);
+  predict(then, [fault]).then(([words]) => {
+    known.predicted = words;
+  });
+}
+
+function note() {
+  if (!cluster.connected) return;
+  const [now, active, isDown] = [Date.now(), allFaults(), severity() === "down"];
+  const isOpen = (key) => knownFaults.some((it) => it.key === key && it.to === null);
+  for (const fault of active) if (!isOpen(keyOf(fault))) begin(fault, now);
+  for (const known of knownFaults.filter(({ isSettled }) => !isSettled)) {
+    const listed = known.to === null && active.find((fault) => keyOf(fault) === known.key);
+    if (listed) known.fault = listed;
+    else known.to ??= now;
+    if (pictures.at(-1)?.isDown) known.outage.millis += now - Math.max(notedAt, known.from);
+    if (isDown) known.outage.words = availability();
+    known.observed = outcome(known.leaders);
+    const isRecovering = isDown && active.length === 0;
+    known.isSettled = known.to !== null && now > known.to + AFTER_MILLIS && !isRecovering;
+  }
+  const ended = knownFaults.filter(({ to }) => to !== null);
+  if (ended.length > MOST_ENDED) knownFaults.splice(knownFaults.indexOf(ended[0]), 1);
+  pictures.push({ situation: situation(), leaders: leaders(), keys: active.map(keyOf), isDown });
+  if (pictures.length > MOST_PICTURES) pictures.shift();
+  notedAt = now;
+}
+
+whenChanged(note);
+note();

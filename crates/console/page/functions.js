@@ -1,0 +1,49 @@
+// The functions that get the messages of queues, and what is wrong with them.
+
+import { sentence } from "./diagnosis.js";
+import { byId, element, keep, say, visible } from "./elements.js";
+import { get, Poll } from "./requests.js";
+
+const LOOK_MILLIS = 1000;
+
+/** @typedef {Record<string, any>} FunctionState */
+
+/** What needs attention, or null.
+ * @type {(state: FunctionState) => string | null} */
+export function troubleOf({ paused, failing, failed_calls: count, recent_error: recent }) {
+  if (paused !== null) return `paused, because ${paused}`;
+  // A function that fails for some messages must keep its words and its place between two calls.
+  if (recent)
+    return `${count === 1 ? "1 call has" : `${count} calls have`} failed, lately: ${recent}`;
+  return failing === null ? null : `its last call failed: ${failing}`;
+}
+
+/** Queues are of use even without their functions.
+ * @type {() => Promise<FunctionState[]>} */
+export const askForFunctions = () =>
+  get("/admin/functions").then(
+    ({ functions }) => functions,
+    () => [],
+  );
+
+/** @type {FunctionState[]} */
+let functions = [];
+const poll = new Poll(LOOK_MILLIS, askForFunctions, (latest) => {
+  functions = latest;
+});
+
+/** @param {{ arn: string }} queue */
+export function drawFunctions({ arn }) {
+  poll.whenDue();
+  keep(
+    byId("queue-functions"),
+    functions.filter((it) => it.queue_arn === arn),
+    ({ name }) => name,
+    () => element("li"),
+    (item, state) => {
+      const trouble = troubleOf(state);
+      const words = trouble === null ? " gets its messages" : `: ${trouble}`;
+      say(item, visible(sentence(`the function ${state.name}${words}`)), trouble ? "bad" : "");
+    },
+  );
+}

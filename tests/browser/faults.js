@@ -1,0 +1,63 @@
+// The lab knows each fault, whoever has begun it, and keeps its prediction and its result together.
+
+const assert = require("node:assert/strict");
+const { describe, test } = require("node:test");
+const { screenshot } = require("./browser");
+const { clusterOfSuite } = require("./cluster");
+
+describe("faults in the lab", () => {
+  const cluster = clusterOfSuite();
+
+  const active = () => JSON.parse(cluster.zonemq("fault", "status", "--json")).faults;
+  const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
+
+  test("a kill by the command line is listed with its prediction, its result and its gap", async () => {
+    const killed = cluster.leader();
+    const page = await cluster.open("lab", { node: (killed % 3) + 1 });
+    await page.locator("#count-received", { hasText: /\d\d/ }).waitFor();
+    cluster.zonemq("fault", "kill", "leader", "--no-watch");
+    const fault = page.locator("#faults li");
+    await fault.getByText(active()[0].fault, { exact: true }).waitFor();
+    await fault.getByText(/^Predicted: .*writes go on after an election/).waitFor();
+    await fault.getByText(`before, n${killed} led`).waitFor();
+    await page.locator("#load-gaps li", { hasText: /^kill .*at most/ }).waitFor();
+    await press(page, "Heal all");
+    await page.getByText(/^Still active: kill .* run zonemq fault heal\.$/).waitFor();
+    await screenshot(page, "console-killed", { fullPage: true });
+    cluster.zonemq("fault", "heal");
+    await page.locator("#ended-faults li", { hasText: /^kill .*ended after/ }).waitFor();
+    await page.locator("#state .available").waitFor();
+    await cluster.close(page, 502, 503);
+  });
+
+  test("a double click begins one fault, which has no gap while the load is stopped", async () => {
+    const page = await cluster.open("lab");
+    await press(page, "Stop");
+    await page.getByText("The load has ended").waitFor();
+    for (const options of [{}, { delay: 150 }]) {
+      await page.getByRole("button", { name: /disk/ }).first().dblclick(options);
+      await page.locator("#faults li", { hasText: "on 3 of 3" }).waitFor();
+      assert.equal(active().length, 1);
+      await page.getByRole("button", { name: "Undo" }).dblclick(options);
+      await page.locator("#faults li").waitFor({ state: "detached" });
+    }
+    assert.equal(await page.locator("#load-gaps li").count(), 0);
+    await cluster.close(page);
+  });
+
+  test("an outage is still told after it has ended", async () => {
+    await cluster.create("waited");
+    const page = await cluster.open("lab");
+    await press(page, "Stop");
+    await page.getByText("The load has ended").waitFor();
+    for (const node of ["n2", "n3"]) cluster.zonemq("fault", "isolate", node, "--no-watch");
+    await page.locator("#faults .observed", { hasText: "unavailable" }).first().waitFor();
+    await press(page, "Heal all");
+    const ended = page.locator("#ended-faults li", { hasText: /^isolate n3/ });
+    await ended.getByText(/^Afterwards: Available/).waitFor();
+    await ended.getByText(/^Meanwhile, for [\d.]+ s: The cluster is unavailable/).waitFor();
+    await ended.getByText(/^Predicted: .*Unavailable queues: waited/).waitFor();
+    await screenshot(page, "console-outage", { fullPage: true });
+    await cluster.close(page, 503);
+  });
+});
