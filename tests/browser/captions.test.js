@@ -18,11 +18,11 @@ function addressOf(name) {
   return `data:text/javascript;base64,${Buffer.from(linked).toString("base64")}`;
 }
 
+const recorded = (name) =>
+  JSON.parse(readFileSync(join(CRATES, `lessons/recorded/${name}.json`), "utf8"));
+
 // The recorded steps of a lesson. Those of `NAME-without` are its contrast.
-function stepsOf(name) {
-  const json = JSON.parse(readFileSync(join(CRATES, `lessons/recorded/${name}.json`), "utf8"));
-  return json.steps ?? json;
-}
+const stepsOf = (name) => recorded(name).steps ?? recorded(name);
 
 async function recordingsOf(name) {
   const { RecordedLesson } = await import(addressOf("recorded_lesson.js"));
@@ -76,9 +76,9 @@ for (const file of readdirSync(join(CRATES, "lessons/course"))) {
   });
 }
 
-// The step at which each contrast stops, from 1. In all but `vote`, the clients' answers differ there for the last time.
+// The step at which each contrast stops, from 1.
 const DECISIVE = {
-  minority: 1,
+  minority: 3,
   election: 4,
   power: 5,
   vote: 7,
@@ -88,6 +88,9 @@ const DECISIVE = {
   "partial-partition": 6,
   "truncated-log": 6,
 };
+
+const LOSING = ["minority", "election", "power", "truncated-log"];
+const LOST = /^“(\w+)” was acknowledged, but is lost/;
 
 // The nodes, messages and terms that a text names.
 const factsIn = (text) => text.match(/\bn\d\b|(?<=["“])\w[^"”]*(?=["”])|term \d+|no leader/g);
@@ -110,12 +113,24 @@ for (const file of readdirSync(join(CRATES, "lessons/recorded"))) {
   });
   if (!name.endsWith("-without")) continue;
   const lesson = name.replace("-without", "");
-  test(`the contrast of ${lesson} stops where its sides differ`, async () => {
+  test(`the contrast of ${lesson} stops where its sides differ, or where its lost message is gone`, async () => {
     const { decisiveStep } = await import(addressOf("contrast.js"));
     const runs = await Promise.all([lesson, name].map(recordingsOf));
     const at = decisiveStep(...runs.map((run) => run.map((recording) => ({ recording }))));
     assert.equal(at + 1, DECISIVE[lesson]);
-    assert.notEqual(runs[0][at].result, runs[1][at].result);
+    const { broken } = recorded(name);
+    const lost = broken.flatMap(({ evidence }) => LOST.exec(evidence)?.slice(1) ?? []);
+    const shown = runs[1][at];
+    assert.equal(lost.length > 0, LOSING.includes(lesson));
+    if (lost.length === 0) assert.notEqual(runs[0][at].result, shown.result);
+    const isConnected = (node) =>
+      shown.nodes.some((_, other) => other !== node && !shown.isCut(node, other, shown.end));
+    for (const body of lost) {
+      const holders = shown.nodes.filter(
+        (_, node) => isConnected(node) && shown.holds(node, body, shown.end),
+      );
+      assert.deepEqual(holders, [], body);
+    }
   });
 }
 
@@ -137,25 +152,32 @@ test("the details say why a vote was refused, why an entry is not committed, and
   const steps = await recordingsOf("old-term");
   const said = (step, subject) =>
     explain(steps[step - 1], subject, steps[step - 1].end).sentences.join(" ");
+  // The first entry of the lesson follows those of the cluster's start.
+  const index = steps[0].hiddenEntries + 1;
   const message = steps[5].ballots.find(({ from, to }) => from === 4 && to === 1);
   assert.match(
     said(6, { message }),
-    /^n2 refuses: its own log ends with entry 25 of term 1, and that of n5 with entry 24/,
+    new RegExp(
+      `^n2 refuses: its own log ends with entry ${index} of term 1, and that of n5 with entry ${index - 1}`,
+    ),
   );
   assert.match(
-    said(4, { node: 0, index: 25 }),
+    said(4, { node: 0, index }),
     /not committed: it is on the disks of only 2 of 5 voters/,
   );
   assert.match(
-    said(12, { node: 0, index: 25 }),
+    said(12, { node: 0, index }),
     /a quorum has it, but it is of term 1, and n1 leads in term 3/,
   );
   assert.match(
     said(12, { node: 4 }),
-    /from that of n1, n2, n3 at entry 25: it has one of term 2, against one of term 1/,
+    new RegExp(
+      `from that of n1, n2, n3 at entry ${index}: it has one of term 2, against one of term 1`,
+    ),
   );
   const { fields } = explain(steps[3], { node: 0 }, steps[3].end);
-  assert.deepEqual(fields.at(-1), ["matchIndex", "n2: 25, n3: 24, n4: 24, n5: 24"]);
+  const behind = ["n3", "n4", "n5"].map((name) => `${name}: ${index - 1}`);
+  assert.deepEqual(fields.at(-1), ["matchIndex", `n2: ${index}, ${behind.join(", ")}`]);
 });
 
 test("captions number entries from 1, as do the texts of the simulator outside of quotes", async () => {

@@ -1,4 +1,4 @@
-// How much a student has to read in the lecture file, and how small it is on a phone.
+// How much a student has to read in the lecture file, how small it is, and which keys a presenter has.
 
 const assert = require("node:assert/strict");
 const { execFileSync } = require("node:child_process");
@@ -41,12 +41,14 @@ async function measureStep() {
   button.click();
   await look();
   await throughEvents();
-  for (const step of shown(".contrast .moves button").slice(1)) {
+  for (const step of shown("[aria-label=Steps] button").slice(1)) {
     step.click();
     await throughEvents();
   }
   if (button.textContent === "Skip to the result") button.click();
   await look();
+  const controls = shown(".lesson :is(.moves, .played) :is(button, input, select)");
+  seen.bottom = scrollY + Math.max(...controls.map((it) => it.getBoundingClientRect().bottom));
   return seen;
 }
 
@@ -64,8 +66,8 @@ describe("the lecture", () => {
   after(() => rmSync(folder, { recursive: true }));
 
   // What `measureStep` returns, for each step of each lesson.
-  async function measureAll(width) {
-    const page = await openAt(address, { width, height: 844 });
+  async function measureAll(width, height) {
+    const page = await openAt(address, { width, height });
     await page.emulateMedia({ reducedMotion: "reduce" });
     await page.evaluate(`window.shownTexts = ${shownTexts}; 0`);
     const [{ course }] = JSON.parse(await page.locator("#data").textContent());
@@ -81,8 +83,13 @@ describe("the lecture", () => {
     return all;
   }
 
-  test("at most 90 words are in sight in the first lesson, and 150 in the others", async (t) => {
-    const all = await measureAll(1280);
+  test("a projector shows all controls, no text below 11 px, and at most 90 words in the first lesson and 150 in the others", async (t) => {
+    const all = await measureAll(1280, 720);
+    const illegible = all.filter(({ smallest, bottom }) => smallest.pixels < 11 || bottom > 720);
+    assert.deepEqual(
+      illegible.map(({ step, smallest, bottom }) => [step, smallest, bottom]),
+      [],
+    );
     const most = (some) => Math.max(...some.map(({ words }) => words.length));
     t.diagnostic(
       `first lesson: ${most(all.filter(({ lesson }) => lesson === 0))}; all: ${most(all)}`,
@@ -95,13 +102,40 @@ describe("the lecture", () => {
   });
 
   test("no text is smaller than 11 px on a phone", async (t) => {
-    const all = await measureAll(390);
+    const all = await measureAll(390, 844);
     t.diagnostic(`${Math.min(...all.map(({ smallest }) => smallest.pixels)).toFixed(1)} px`);
     const small = all.filter(({ smallest }) => smallest.pixels < 11);
     assert.deepEqual(
       small.map(({ step, smallest }) => [step, smallest]),
       [],
     );
+  });
+
+  test("the keys choose an answer, go on after a click, finish a replay, and lead to the previous lesson", async () => {
+    const page = await openAt(`${address}#minority/1`);
+    const button = page.locator(".lesson button.filled");
+    await page.keyboard.press("ArrowDown");
+    assert.ok(await page.getByRole("radio").first().isChecked());
+    await button.click();
+    await page.getByRole("button", { name: "Next event" }).click();
+    await page.keyboard.press(" ");
+    await button.filter({ hasText: "Next" }).waitFor();
+    await page.keyboard.press("PageUp");
+    await page.getByText(/^(?!A leader in the minority).* · (\d+) of \1$/).waitFor();
+    await page.goto(`${address}#quorum/5`);
+    await page.getByText("Quorum and commit · 5 of 5").waitFor();
+    for (const _ of [1, 2]) await page.keyboard.press("ArrowRight");
+    await page.locator(".lesson > .played .moment", { hasText: /^Result/ }).waitFor();
+    assert.match(page.url(), /#quorum\/5$/);
+    await closeQuiet(page, address);
+  });
+
+  test("on a phone, the button of a step brings the nodes into sight", async () => {
+    const page = await openAt(`${address}#minority/1`, { width: 390, height: 664 });
+    await page.locator(".lesson button.filled").click();
+    const { y } = await page.locator(".lesson > .played .stage").boundingBox();
+    assert.ok(y >= -1, `the picture begins at ${y} px`);
+    await closeQuiet(page, address);
   });
 
   test("the only node looks damaged when its disk is destroyed, as does one with a truncated log", async () => {

@@ -21,7 +21,7 @@ const LESSONS = {
   duplicate: /received “order 1” after [1-9]\d*\.\d\d s; its receive count is 2\./,
   "lost-response": /received “pay 10”, “pay 10”\./,
   fifo: /received “second”, “third”\./,
-  replacement: /n\d is removed; n1, n\d, n4 vote\./,
+  replacement: /n\d has no vote any more; n1, n\d, n4 vote\./,
 };
 const ON_QUEUES = ["visibility", "duplicate", "lost-response", "fifo"];
 // What each lesson breaks without its rule.
@@ -349,7 +349,7 @@ describe("lessons", () => {
         if (told !== undefined) assert.match(story, told);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
         if (lesson === "#old-term" && number === steps)
-          assert.equal(await page.locator(".lesson > .played .entry[data-index='25']").count(), 5);
+          assert.equal(await page.locator(".lesson > .played .entry[data-index='26']").count(), 5);
         if (number < steps) await next(page);
       }
       if (lesson.slice(1) in CONTRASTS) {
@@ -406,13 +406,12 @@ describe("lessons", () => {
     await page.close();
   });
 
-  test("a contrast that plays by itself stops where the clients' answers differ", async () => {
+  test("a contrast that plays by itself stops where the lost message is replaced", async () => {
     const page = await openLecture("minority/5");
     await page.getByRole("button", { name: "Play both" }).click();
     await page.locator(".verdict.is-broken").waitFor();
-    const [withRule, without] = await page.locator(".contrast .moment").allTextContents();
-    assert.match(withRule, /^Result: n1 did not acknowledge “hat”/);
-    assert.match(without, /^Result: n1 acknowledged “hat”/);
+    const drawn = await page.locator(".contrast .stage text").allTextContents();
+    assert.deepEqual([drawn.includes("coat"), drawn.includes("hat")], [true, false]);
     await page.close();
   });
 

@@ -103,6 +103,8 @@ describe("the sandbox", () => {
     await screenshot(page, "sandbox-details");
     await page.locator(".subject[data-log='3']").click();
     assert.match(await details(), /votedForn3.*The log of n4 parts from that of n1.* at entry \d+/);
+    await act(page, "n1", "Send");
+    assert.match(await story(page), /this leader appends nothing once it hears no quorum/);
     await closeQuiet(page, address);
   });
 
@@ -163,6 +165,7 @@ describe("the sandbox", () => {
     assert.match(await story(page), /n1 loses “apple”, which was only in its memory/);
     await screenshot(page, "sandbox-lost");
     await act(page, "Heal");
+    assert.ok(await page.evaluate(() => document.activeElement.matches("button")));
     assert.doesNotMatch(await story(page), /replaces/);
     assert.equal(zonemq("play", page.url(), "--exercise", "lost-in-memory").status, 0);
 
@@ -179,6 +182,9 @@ describe("the sandbox", () => {
 
     await page.getByRole("button", { name: "1. Send" }).click();
     await idle(page);
+    await page.reload();
+    await idle(page);
+    assert.equal(await page.locator("#steps .undone").count(), 2, "the link has all steps");
     await act(page, "n1", "Crash");
     await page.reload();
     await idle(page);
@@ -301,6 +307,13 @@ describe("the sandbox", () => {
     await page.locator("#rule").fill(right);
     await page.getByRole("button", { name: "Copy link" }).click();
     await page.getByText("Check your rule first.").waitFor();
+    await checkRule(page, "copies == nodes");
+    await page.getByRole("button", { name: "Show the harm" }).click();
+    await idle(page);
+    await page.getByRole("slider").press("End");
+    await screenshot(page, "sandbox-waiting");
+    assert.doesNotMatch(await page.locator("#played .stage").textContent(), /confirmed/);
+    assert.match(await caption(), /^Result: by Raft’s rule, n\d acknowledged/);
     assert.match(await checkRule(page, "copies >= 2"), /^✗ Broken/);
     const small = (await page.evaluate(shownTexts)).filter(({ pixels }) => pixels < 11);
     assert.deepEqual(small, []);

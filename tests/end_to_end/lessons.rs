@@ -32,7 +32,7 @@ async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
         ("duplicate", "its receive count is 2"),
         ("fifo", "received \"second\", \"third\""),
         ("lost-response", "received \"pay 10\", \"pay 10\""),
-        ("replacement", "is removed; n1, "),
+        ("replacement", "has no vote any more; n1, "),
     ];
     for (lesson, seen) in seen {
         assert!(listed.contains(lesson), "{lesson} is not listed: {listed}");

@@ -37,7 +37,7 @@ async function replaced(room) {
   const ids = () => cluster.picture.nodes.map(({ id }) => id);
   const isSo = () => isWhole() && !ids().includes(room.leaving()) && ids().every(votes);
   if (!(await until(isSo, WITHIN_MILLIS))) return [false, `n${room.leaving()} still belongs to the cluster.`];
-  return [true, `n${room.leaving()} is removed; ${named(ids())} vote.`];
+  return [true, `n${room.leaving()} has no vote any more; ${named(ids())} vote.`];
 }
 
 async function acknowledged(room) {

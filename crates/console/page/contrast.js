@@ -13,7 +13,12 @@ function side(title) {
   return {
     player,
     verdict,
-    node: element("div", {}, element("h3", {}, title), element("div", {}, verdict), stage),
+    node: element(
+      "div",
+      {},
+      element("div", { class: "head" }, element("h3", {}, title), verdict),
+      stage,
+    ),
   };
 }
 
@@ -33,10 +38,27 @@ function rolesAfter(recording) {
   return roles.map(({ role, term }) => `${role} ${roles.filter((it) => it.term > term).length}`);
 }
 
-/** The step at which a contrast stops, from 0: the last one in which the clients' answers differ, or else the last one
- * after which the sides differ in their roles, or else in their results.
+/** The first step after which a confirmed message is in no log, or -1.
+ * @param {{ recording: Recording }[]} steps */
+function stepOfLoss(steps) {
+  const confirmed = [];
+  return steps.findIndex(({ recording }) => {
+    confirmed.push(...recording.calls.filter(({ isSend, isGood }) => isSend && isGood));
+    const isKept = (body) => (_, node) =>
+      recording.holds(node, body, recording.end) || recording.purged(node, recording.end) > 0;
+    return confirmed.some(({ body }) => !recording.nodes.some(isKept(body)));
+  });
+}
+
+/** The step at which a contrast stops, from 0: where its sides differ, but not before a lost message is gone.
  * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
-export function decisiveStep(steps, without) {
+export const decisiveStep = (steps, without) =>
+  Math.max(stepOfDifference(steps, without), stepOfLoss(without));
+
+/** The last step in which the clients' answers differ, or else the last one after which the sides differ in their roles, or
+ * else in their results.
+ * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
+function stepOfDifference(steps, without) {
   for (const measure of [answersIn, rolesAfter, ({ result }) => [result]]) {
     const of = ({ recording }) => measure(recording).sort().join("\n");
     const last = steps.findLastIndex((step, at) => of(step) !== of(without[at]));
@@ -48,14 +70,19 @@ export function decisiveStep(steps, without) {
 export class ContrastView {
   constructor() {
     this.sides = [side("With the rule"), side("Without it")];
-    this.steps = element("div", { class: "moves", role: "group", "aria-label": "Steps" });
+    this.steps = element("div", {
+      class: "moves",
+      role: "group",
+      "aria-label": "Steps",
+      hidden: true,
+    });
     const sides = element("div", { class: "sides" }, ...this.sides.map(({ node }) => node));
-    this.node = element("div", { class: "contrast", hidden: true }, this.steps, sides);
+    this.node = element("div", { class: "contrast", hidden: true }, sides);
   }
 
   // `steps` are recorded with all rules, and `story` without one.
   open(lesson, steps, story) {
-    this.node.hidden = false;
+    [this.node.hidden, this.steps.hidden] = [false, false];
     this.broken = story.broken;
     this.runs = [steps, story.steps].map((recorded) => new RecordedLesson(lesson, recorded).steps);
     this.decisive = decisiveStep(this.runs[0], this.runs[1]);
@@ -83,7 +110,7 @@ export class ContrastView {
   }
 
   close() {
-    this.node.hidden = true;
+    [this.node.hidden, this.steps.hidden] = [true, true];
     for (const { player } of this.sides) player.toggle(false);
   }
 

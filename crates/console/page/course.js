@@ -1,7 +1,7 @@
 // Recorded lessons with their list, in the lecture file and in the sandbox.
 
 import { byId, element } from "./elements.js";
-import { LessonView, lessonItems, presenterKey } from "./lesson.js";
+import { addressBefore, LessonView, lessonItems, presenterKey } from "./lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 
 export class CourseView {
@@ -53,6 +53,7 @@ export class CourseView {
     const given = new RecordedLesson(lesson, this.recorded[lesson.name]);
     return this.view.open(this.course, lesson, given, step, {
       next,
+      previous: addressBefore(this.course, lesson, (it) => this.addressOf(it)),
       other: [all, ...more],
       addressOf: (number) => `${this.addressOf(lesson)}/${number}`,
       recorded: async (name) => this.recorded[name],

@@ -2,7 +2,7 @@
 
 import { cluster, isSharded, own } from "./cluster.js";
 import { byId, element, say } from "./elements.js";
-import { LessonView, lessonItems } from "./lesson.js";
+import { addressBefore, LessonView, lessonItems } from "./lesson.js";
 import { LiveLesson } from "./live_lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 import { get } from "./requests.js";
@@ -95,7 +95,14 @@ async function open() {
     giver = given;
     // A live lesson begins with its first step.
     const addressOf = (at) => (isLive ? null : `#learn=${name}/${at}`);
-    await view.open(course, lesson, given, step, { next, other, addressOf, recorded: recordingOf });
+    const previous = addressBefore(course, lesson, (it) => `#learn=${it?.name ?? ""}`);
+    await view.open(course, lesson, given, step, {
+      next,
+      previous,
+      other,
+      addressOf,
+      recorded: recordingOf,
+    });
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
   }

@@ -95,12 +95,22 @@ function labelOf({ act }) {
 const decidingTime = ({ calls }) =>
   calls.length === 0 ? undefined : Math.max(...calls.map(({ to }) => to));
 
+/** The address of the last step of the lesson before this one, or else that of the list.
+ * @type {(course: any, lesson: any, addressOf: (lesson?: any) => string) => string} */
+export function addressBefore({ lessons }, lesson, addressOf) {
+  const earlier = lessons[lessons.indexOf(lesson) - 1];
+  return earlier === undefined ? addressOf() : `${addressOf(earlier)}/${stepCount(earlier)}`;
+}
+
+const stepCount = ({ steps, contrast }) => steps.length + (contrast === null ? 0 : 1);
+
 // The keys of a presenter's remote control: 1 for forwards, -1 for backwards, or 0. Controls keep their own keys,
 // except that ← and → do not change the answer to a question. ↑ and ↓ do that.
 export function presenterKey({ key, target, ctrlKey, metaKey, altKey }) {
   if (ctrlKey || metaKey || altKey) return 0;
   if (key.startsWith("Arrow") && target.closest("input:not([name=guess]), select")) return 0;
-  if (key === " " && target.closest("input, select, button, summary")) return 0;
+  if (key === " " && target.closest("input:not([name=guess]:checked), select, button, summary"))
+    return 0;
   return { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 }[key] ?? 0;
 }
 
@@ -138,7 +148,7 @@ export class LessonView {
     this.stage = element("div", { class: "played" });
     this.contrast = new ContrastView();
     const { place, title, says, asks, why, deed, said, terms, other } = this;
-    const moves = element("div", { class: "moves" }, this.button, this.back);
+    const moves = element("div", { class: "moves" }, this.button, this.back, this.contrast.steps);
     const step = element(
       "div",
       { class: "step" },
@@ -166,28 +176,43 @@ export class LessonView {
     this.player.legend.append(this.glossary);
     parent.append(this.node);
     this.giver = null;
-    addEventListener("keydown", (event) => {
-      const direction = this.node.offsetParent === null ? 0 : presenterKey(event);
-      if (direction === 0) return;
-      event.preventDefault();
-      if (direction > 0) this.press();
-      else this.goBack();
+    addEventListener("keydown", (event) => this.node.offsetParent !== null && this.onKey(event));
+    // A button that was clicked would take the space bar.
+    this.node.addEventListener("click", ({ detail, target }) => {
+      const control = /** @type {Element} */ (target).closest("button, summary");
+      if (detail > 0 && control === document.activeElement) title.focus({ preventScroll: true });
     });
   }
 
+  onKey(event) {
+    const choice = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    const canChoose =
+      this.question && this.phase === "asked" && !event.target.closest("input, select");
+    const direction = presenterKey(event);
+    if (choice !== undefined && canChoose) this.question.move(choice);
+    else if (direction === 0) return;
+    else if (direction < 0) this.goBack();
+    // The answer appears before the replay has ended.
+    else if (this.phase === "told" && this.player.isPlaying) this.player.finish();
+    else this.press();
+    event.preventDefault();
+  }
+
   // Shows a step of a lesson, counted from 1. The giver carries it out: on the cluster, or from a recording.
-  // `recorded(name)` resolves with a recording, and `addressOf(step)` is null if steps have no addresses.
+  // `recorded(name)` resolves with a recording, and `addressOf(step)` is null if steps have no addresses. `previous` is
+  // the address before the first step.
   async open(
     course,
     lesson,
     giver,
     step,
-    { next, other, addressOf, recorded, codeAddress = undefined },
+    { next, previous, other, addressOf, recorded, codeAddress = undefined },
   ) {
     this.course = course;
     this.lesson = lesson;
     this.giver = giver;
     this.next = next;
+    this.previous = previous;
     this.addressOf = addressOf;
     this.recorded = recorded;
     this.node.hidden = false;
@@ -211,7 +236,7 @@ export class LessonView {
   }
 
   get count() {
-    return this.lesson.steps.length + (this.lesson.contrast === null ? 0 : 1);
+    return stepCount(this.lesson);
   }
 
   get isContrast() {
@@ -275,7 +300,10 @@ export class LessonView {
     this.asks.replaceChildren(...(this.question === null ? [] : [this.question.node]));
     const command = this.isContrast ? null : (this.giver.commandFor?.(this.step) ?? null);
     const where = "Run this in a terminal, in the folder in which you started the cluster:";
-    this.deed.replaceChildren(...(command === null ? [] : [where, element("pre", {}, command)]));
+    const note = this.isContrast ? "" : (this.giver.noteOn?.(this.step) ?? "");
+    this.deed.replaceChildren(
+      ...(command === null ? [note] : [where, element("pre", {}, command)]),
+    );
     say(this.said, "", "");
     say(
       this.button,
@@ -340,6 +368,8 @@ export class LessonView {
     this.deed.replaceChildren();
     say(this.said, "", "");
     say(this.button, "Skip to the result");
+    // On a phone, the button lies below the picture.
+    if (!this.isContrast) this.player.svg.scrollIntoView({ block: "nearest" });
   }
 
   refuse(why) {
@@ -368,6 +398,7 @@ export class LessonView {
 
   goBack() {
     if (!this.back.hidden) this.goTo(this.number - 1);
+    else if (this.addressOf(1) !== null) location.hash = this.previous;
   }
 
   // Each step with an address is an entry in the history of the browser.

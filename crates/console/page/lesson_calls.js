@@ -37,6 +37,8 @@ function nameEntries(appended, sends, names, lateMicros, start) {
   }
 }
 
+const NOT_APPENDED = "Unlike the paper’s, this leader appends nothing once it hears no quorum.";
+
 const quoted = (body) => `“${body}”`;
 
 // A send is { queue, body, through, answer, began, ended }, a receive { through, bodies, began, ended }, with times in
@@ -50,15 +52,22 @@ export function addCalls(recording, { sends, receives }, names, lateMicros = 0) 
     const node = recording.nodes.findIndex(({ name }) => name === `n${through}`);
     if (node >= 0 && call.to >= 0) recording.calls.push({ node, ...call });
   };
+  const isCutOff = (id, time) =>
+    recording.nodes.some((_, other) => recording.isCut(recording.place(`n${id}`), other, time));
   for (const { body, through, answer, began, ended, entry } of sends) {
     const isGood = answer === "acknowledged";
+    const leads = recording.roles[recording.place(`n${through}`)]?.every(
+      ({ role }) => role === "leader",
+    );
+    const isLeftOut = leads && answer !== "waiting" && ![...names.values()].includes(body);
     add(through, {
+      body,
       text: quoted(body),
       from: Math.max(1, Math.min(began, (entry?.at ?? Infinity) - 1)),
       to: answer === "waiting" ? Infinity : ended,
       answer: isGood ? "confirmed" : (ANSWERS[answer] ?? "rejected"),
       isGood,
-      asks: `A client sends ${quoted(body)}.`,
+      asks: `A client sends ${quoted(body)}.${isLeftOut && isCutOff(through, began) ? ` ${NOT_APPENDED}` : ""}`,
       told: isGood
         ? `${quoted(body)} is confirmed.`
         : `The client of ${quoted(body)} gets ${answer === "unknown" ? "no answer" : "an error"}.`,
@@ -78,4 +87,31 @@ export function addCalls(recording, { sends, receives }, names, lateMicros = 0) 
     });
   }
   recording.calls.sort((one, other) => one.from - other.from);
+}
+
+/** With a written rule for commits, the nodes answer by Raft's rule. This gives the senders the answers of the written one.
+ * `waiting` are the sends of earlier steps that it has not committed. Returns those that still wait afterwards.
+ * @type {(recording: import("./recording.js").Recording, waiting: any[]) => any[]} */
+export function answerByWrittenRule(recording, waiting) {
+  const own = recording.calls.filter(({ isSend }) => isSend);
+  const earlier = waiting.filter(({ body }) => !own.some((it) => it.body === body));
+  const marks = recording.writtenCommits.flat().sort((one, other) => one.at - other.at);
+  const commits = ({ at, node, index }, body) =>
+    recording.entries[node].some(
+      (it) =>
+        it.index <= index &&
+        it.at <= at + SLACK_MICROS &&
+        recording.names.get(`${it.term}:${it.index}`) === body,
+    );
+  const sends = [...earlier.map((send) => ({ ...send, from: 0 })), ...own].map((send) => ({
+    ...send,
+    to: Math.max(send.from + 1, marks.find((mark) => commits(mark, send.body))?.at ?? Infinity),
+    answer: "confirmed",
+    isGood: true,
+    told: `Your rule commits ${quoted(send.body)}, so it is confirmed.`,
+  }));
+  const others = recording.calls.filter(({ isSend }) => !isSend);
+  recording.calls = [...sends, ...others].sort((one, other) => one.from - other.from);
+  if (own.length > 0) recording.result = `by Raft’s rule, ${recording.result}`;
+  return sends.filter(({ to }) => to === Infinity);
 }

@@ -49,6 +49,13 @@ export class LiveLesson {
     return null;
   }
 
+  // Where the page does something else than the step says.
+  noteOn({ act }) {
+    return act.fault?.kind === "take_away"
+      ? "A page cannot stop a process, so it cuts the node off."
+      : "";
+  }
+
   labelOf({ act }) {
     return act.kind === "add_node" || act.kind === "replace_node" ? "I have done it" : undefined;
   }

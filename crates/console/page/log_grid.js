@@ -23,7 +23,7 @@ const QUEUED = { height: 24, letter: 8, padding: 14, longest: 10 };
 const QUEUE_REST = 28;
 // The shown entries are chosen among this many.
 const LOOKED_AT = 60;
-const TERM_COLOURS = 4;
+const TERM_COLOURS = 8;
 
 export const termColour = (term) => (term === 0 ? "old" : `term-${term % TERM_COLOURS}`);
 

@@ -19,6 +19,14 @@ export class Question {
     );
   }
 
+  /** Chooses the next answer, or with -1 the one before.
+   * @param {number} direction */
+  move(direction) {
+    const [chosen, count] = [this.options.findIndex((it) => it.checked), this.options.length];
+    const from = chosen < 0 && direction < 0 ? 0 : chosen;
+    this.options[(from + direction + count) % count].checked = true;
+  }
+
   // The step has begun: it is too late to guess.
   close() {
     for (const option of this.options) {

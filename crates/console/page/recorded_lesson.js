@@ -1,6 +1,6 @@
 // A lesson as the simulator has recorded it: each step shows what it has caused then.
 
-import { addCalls } from "./lesson_calls.js";
+import { addCalls, answerByWrittenRule } from "./lesson_calls.js";
 import { QueueStory } from "./queue_story.js";
 import { Recording } from "./recording.js";
 
@@ -39,16 +39,17 @@ export class RecordedLesson {
   constructor(lesson, steps) {
     const names = new Map();
     const story = lesson.picture === "queue" ? new QueueStory(lesson.queues) : null;
-    let recording;
+    let [recording, waiting] = [undefined, []];
     this.steps = steps.map(inTurns).map((step, number) => {
       const previous = recording;
       recording = new Recording(step.recording, step, previous);
       recording.hiddenEntries = previous?.hiddenEntries ?? recording.positions(0, 0).last;
       recording.shows = lesson.shows ?? recording.shows;
       recording.earlierCall = previous?.calls.at(-1) ?? previous?.earlierCall;
-      addCalls(recording, step, names);
-      story?.add(recording, step.start, step, number);
       recording.result = recording.renumbered(step.seen);
+      addCalls(recording, step, names);
+      if (step.written_commits?.length > 0) waiting = answerByWrittenRule(recording, waiting);
+      story?.add(recording, step.start, step, number);
       return { seen: recording.result, recording };
     });
   }

@@ -172,10 +172,8 @@ export class Recording {
   /** A text of the simulator with the numbers of the picture. What it quotes stays as it is.
    * @param {string} text */
   renumbered(text) {
-    return text.replace(/"(?:\\.|[^"])*"|“[^”]*”|\bentr(?:y|ies) \d+(?: to \d+)?/g, (found) =>
-      found.startsWith("entr")
-        ? found.replace(/\d+/g, (it) => `${this.number(Number(it))}`)
-        : found,
+    return text.replace(/"(?:\\.|[^"])*"|“[^”]*”|\bentr(?:y|ies) \d+(?: to \d+)?/gi, (found) =>
+      /^entr/i.test(found) ? found.replace(/\d+/g, (it) => `${this.number(Number(it))}`) : found,
     );
   }
 
@@ -291,6 +289,14 @@ export class Recording {
         command: "",
       }
     );
+  }
+
+  /** Whether the log of a node has the message with this body.
+   * @type {(node: number, body: string, time: number) => boolean} */
+  holds(node, body, time) {
+    const isIt = ({ index }) =>
+      this.names.get(`${this.entry(node, index, time)?.term}:${index}`) === body;
+    return this.entries[node].some(isIt);
   }
 
   // Whether any node knows that this entry is committed, or knew it before a restart. Another leader's entry with the

@@ -110,7 +110,9 @@ export const isNarrowStage = (svg) => (svg.clientWidth || innerWidth) < 520;
 export function layoutOf(svg, sides, hasClient) {
   const isNarrow = isNarrowStage(svg);
   const count = sides.flat().length;
-  const width = isNarrow ? 440 : count === 1 ? 560 : 860;
+  // Beside another picture, a smaller width keeps the letters large.
+  const isHalf = svg.closest(".contrast") !== null;
+  const width = isNarrow ? 440 : count === 1 ? 560 : isHalf ? 720 : 860;
   const isBeside = hasClient && (!isNarrow || count === 1);
   const layout =
     isNarrow && count > 6

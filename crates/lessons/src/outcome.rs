@@ -278,7 +278,7 @@ impl Notes {
         let stays = nodes.iter().any(|node| node.id == old);
         if !stays && have_converged(nodes) && nodes.iter().all(|node| node.votes) {
             let voters = named(nodes.iter().map(|node| node.id));
-            return Outcome::Seen(format!("n{old} is removed; {voters} vote."));
+            return Outcome::Seen(format!("n{old} has no vote any more; {voters} vote."));
         }
         Outcome::NotYet(format!("n{old} still belongs to the cluster."))
     }

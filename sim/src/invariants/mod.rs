@@ -154,7 +154,7 @@ impl Invariants {
                 Broken::DurableEntries,
                 &format!(
                     "{name} has confirmed entry {durable}, \
-                 but starts again with a log that ends at {}",
+                 but starts again with a log that ends at entry {}",
                     status.last_log_index
                 ),
             );
@@ -209,7 +209,7 @@ impl Invariants {
         // Logs that agree on one entry agree on all earlier ones. A purged entry was applied, which `check_log` covers.
         let instead = match replica.term_at(entry) {
             _ if entry > status.last_log_index => {
-                format!("a log that ends at {}", status.last_log_index)
+                format!("a log that ends at entry {}", status.last_log_index)
             }
             Some(other) if other != its_term => format!("one of term {other} in its place"),
             _ => return,

@@ -12,6 +12,7 @@ mod disks;
 mod faults;
 mod judge;
 mod nodes;
+mod overwriting;
 mod play;
 mod queues;
 mod runner;

@@ -22,6 +22,7 @@ use super::controls::{MOMENT, Timers};
 use super::destruction::Beginning;
 use super::disks::Disks;
 use super::faults::{Faults, HostFault};
+use super::overwriting::Overwriting;
 use super::queues::Queues;
 use super::written_rule::Trial;
 use super::{BadScript, nodes};
@@ -76,6 +77,7 @@ pub(super) struct LessonRunner {
     pub(super) logs: nodes::Logs,
     pub(super) disks: Disks,
     queues: Queues,
+    overwriting: Overwriting,
     /// The script's written rule.
     pub(super) trial: Option<Trial>,
     /// Whether all steps are over, and the judge looks ahead.
@@ -103,6 +105,9 @@ impl Scripted for LessonRunner {
     }
 
     fn step(&mut self) -> anyhow::Result<()> {
+        if self.without == Some(Rule::CompareLogs) {
+            self.overwriting.look(&mut self.cluster, &mut self.faults);
+        }
         let (_, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
         if let Some(observer) = &self.observer {
@@ -193,6 +198,7 @@ impl LessonRunner {
             logs: nodes::Logs::default(),
             disks: Disks::default(),
             queues: Queues::default(),
+            overwriting: Overwriting::default(),
             trial: None,
             has_ended: false,
             shown_until: Duration::ZERO,
@@ -270,10 +276,11 @@ impl LessonRunner {
         after
             .sent
             .extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
+        let restarts = self.overwriting.take_words();
         let requests = client::requests(&before, after, start);
         Ok(RecordedStep {
             missed: seen.is_err() && !matches!(step.check, Check::Done),
-            seen: [Some(seen.unwrap_or_else(|seen| seen)), answer]
+            seen: [Some(seen.unwrap_or_else(|seen| seen)), answer, restarts]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()

@@ -218,6 +218,19 @@ fn leader_whose_log_is_long_enough_but_of_an_older_term_breaks_leader_completene
 }
 
 #[test]
+fn followers_replace_a_committed_entry_that_their_leader_lacks() {
+    let options = ["play", "election", "--without", "compare-logs", "--json"];
+    let story: Value = serde_json::from_str(&simulate(1, &options)).unwrap();
+    let seen = story["steps"][1]["seen"].as_str().unwrap();
+    assert!(seen.contains("The simulator restarted n"), "{seen}");
+    let entries = story["steps"][3]["recording"]["entries"]
+        .as_array()
+        .unwrap();
+    let is_send = |it: &&Value| it["command"].as_str().unwrap().starts_with("SendMessages");
+    assert_eq!(entries.iter().find(is_send), None);
+}
+
+#[test]
 fn deposed_leader_is_no_violation_in_the_elections_of_the_paper() {
     let steps = script("time-out n2");
     simulate_file(1, "play", &steps, &["--without", "pre-vote"]);

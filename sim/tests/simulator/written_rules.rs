@@ -78,13 +78,21 @@ fn right_rule_agrees_with_the_paper_however_it_is_spelled() {
 #[test]
 fn rule_that_differs_without_harm_is_neither_broken_nor_graded_right() {
     let weighted = "1000 * their_term + their_index >= 1000 * my_term + my_index";
+    let heavier = weighted.replace("1000", "10000000");
     for (key, rule, input) in [
-        ("vote", weighted, "_index = 1099511627776"),
+        ("vote", weighted, "_index = 1001"),
+        ("vote", &heavier, "_index = 1099511627776"),
         (
             "commit",
             &format!("{COMMIT} || copies == nodes"),
             "copies = 1, nodes = 1",
         ),
+        (
+            "commit",
+            "100 * copies / nodes >= 55 && entry_term == current_term",
+            "copies = 6, nodes = 11",
+        ),
+        ("commit", &format!("{COMMIT} && nodes != 33"), "nodes = 33"),
     ] {
         let (file, exercise) = (format!("{key}_rule = '{rule}'"), format!("{key}-rule"));
         let text = simulate_file(1, "play", &file, &["--exercise", &exercise]);

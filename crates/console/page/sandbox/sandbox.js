@@ -52,6 +52,8 @@ const NEW_SCRIPT = { elections: "paper" };
 
 const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
 
+const isAtEnd = () => state.done === state.script.step.length;
+
 /** The keys of a script that an exercise decides.
  * @param {{ without: string | null, write?: string, elections: string, voters: number | null }} [exercise] */
 function keysOf(exercise) {
@@ -99,14 +101,14 @@ async function run(changes, known, moment) {
   targets.show(recording);
   showVerdict(byId("verdict"), story.broken, recording);
   isVerdictCleared = false;
-  drawExercise(grade, story.broken);
+  drawExercise(grade);
   byId("first-try").hidden =
     (exercise ?? state.decision) !== undefined ||
     fileOf({ step: untilNow().step }) !== fileOf({ step: FIRST_STEPS });
   drawSteps(steps);
   drawButtons(ofCluster, actionsOfCluster(recording));
   drawWaiting(recording);
-  address = linkOf(fileOf(untilNow()), exercise);
+  address = `${linkOf(fileOf(state.script), exercise)}${isAtEnd() ? "" : `&step=${done}`}`;
   byId("to-sandbox").href = address;
   if (!byId("sandbox").hidden) history.replaceState(null, "", address);
 }
@@ -163,7 +165,8 @@ function append(step, keys) {
 
 const change = (keys) => enqueue(() => run({ script: { ...state.script, ...keys } }));
 
-async function openFile(file, exercise) {
+// Without `shown`, the last step is shown.
+async function openFile(file, exercise, shown = Infinity) {
   const result = file === "" ? undefined : await simulate(file, exercise);
   const script = { step: [], ...(result?.keys ?? NEW_SCRIPT), ...keysOf(exercise) };
   const isAsRun =
@@ -173,9 +176,13 @@ async function openFile(file, exercise) {
   if (written === undefined && decisionOf(result?.keys ?? {}) !== undefined)
     throw new Error("The file has a written rule, which this exercise does not ask for.");
   const decision = exercise?.write ?? written;
-  const changes = { script, done: script.step.length, exercise, decision, judged: undefined };
+  const done = Math.min(script.step.length, Math.max(shown, exercise?.step?.length ?? 0));
+  const changes = { script, done, exercise, decision, judged: undefined };
   byId("rule").value = written === undefined ? "" : script[DECISIONS[written].key];
-  return (written === undefined ? run : judgeRule)(changes, isAsRun ? result : undefined);
+  return (written === undefined ? run : judgeRule)(
+    changes,
+    isAsRun && done === script.step.length ? result : undefined,
+  );
 }
 
 /** The exercise in the parameters of a link. The simulator reads the file of one that is not bundled.
@@ -196,7 +203,12 @@ async function openLink(link) {
   const exercise = await exerciseIn(parameters);
   const first =
     exercise === undefined ? page.script || fileOf({ ...NEW_SCRIPT, step: FIRST_STEPS }) : "";
-  await openFile(parameters.has("script") ? fileInLink(parameters.get("script")) : first, exercise);
+  const file = parameters.has("script") ? fileInLink(parameters.get("script")) : first;
+  await openFile(
+    file,
+    exercise,
+    /^\d+$/.test(parameters.get("step")) ? Number(parameters.get("step")) : undefined,
+  );
 }
 
 // The verdict on the previous script must not be taken for that on a link or file that could not be run.
@@ -240,6 +252,7 @@ function drawButtons(parent, actions) {
   const basic = actions.filter(([label]) => isBasic(label));
   const rare = actions.filter(([label]) => !isBasic(label));
   const more = document.body.classList.contains("all-actions") ? "Fewer" : MORE;
+  const focused = parent.querySelector("button:focus");
   keep(
     parent,
     [...[...basic, ...(rare.length > 0 ? [[more], ...rare] : [])].entries()],
@@ -252,6 +265,7 @@ function drawButtons(parent, actions) {
       button.onclick = isMore ? toggleRare : () => enqueue(() => append(step, keys));
     },
   );
+  if (focused?.disabled) parent.querySelector("button:enabled")?.focus({ preventScroll: true });
 }
 
 // The next message of each link that holds some.
@@ -284,7 +298,7 @@ function drawWaiting(recording) {
     });
 }
 
-function drawExercise(grade, broken) {
+function drawExercise(grade) {
   const { exercise } = state;
   byId("exercise").hidden = exercise === undefined;
   if (exercise === undefined) return say(byId("grade"), "");
@@ -302,13 +316,9 @@ function drawExercise(grade, broken) {
     `This exercise comes from the link: ${terms}. To grade an answer, use your own copy of the exercise.`,
   );
   if (exercise.write !== undefined) return;
-  // The verdict above it says why an answer is right, and that all guarantees are kept.
   // At the start, the grade is that of a placeholder.
-  const why =
-    state.done === 0 || (broken.length === 0 && /^All/.test(grade.reason))
-      ? ""
-      : ` ${grade.reason}`;
-  drawGrade(grade.is_right, why);
+  if (isAtEnd()) drawGrade(grade.is_right, state.done === 0 ? "" : ` ${grade.reason}`);
+  else say(byId("grade"), "The link has all steps: select the last one to see its grade.", "");
 }
 
 function drawGrade(isRight, why = "") {
@@ -352,6 +362,8 @@ function drawSettings() {
   set("decision", decision ?? "", exercise !== undefined);
   set("voters", script.voters ?? 3, Boolean(exercise?.voters));
   set("elections", script.elections ?? "zonemq", (exercise ?? decision) !== undefined);
+  const preVote = script.without === "pre-vote" ? "but without" : "with a";
+  say(byId("elections").lastElementChild, `As in zonemq, ${preVote} pre-vote`);
   byId("one-entry").checked = script.entries_per_message === 1;
 }
 
@@ -436,7 +448,7 @@ byId("copy").addEventListener("click", async () => {
 });
 byId("save").addEventListener("click", () => {
   if (refusesUncheckedRule()) return;
-  const href = URL.createObjectURL(new Blob([fileOf(untilNow())], { type: "application/toml" }));
+  const href = URL.createObjectURL(new Blob([fileOf(state.script)], { type: "application/toml" }));
   element("a", { href, download: "script.toml" }).click();
   URL.revokeObjectURL(href);
 });

@@ -1,14 +1,21 @@
 //! The inputs of the two rules, the answers of the Raft paper, and the table on which a written rule is compared with
 //! them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use zonemq_lessons::Decision;
+use zonemq_lessons::{Decision, WrittenRule};
 
 /// Longer than any factor with which a student would weigh the term against the index.
 const HUGE_INDEX: u64 = 1 << 40;
 const TERMS: [u64; 6] = [1, 2, 3, 4, 5, 100];
-const SIZES: [u64; 8] = [1, 2, 3, 4, 5, 6, 7, 20];
+const INDEXES: [u64; 6] = [1, 2, 3, 4, 5, HUGE_INDEX];
+/// A share such as 55 or 51 percent equals a majority in small clusters only.
+const SIZES: [u64; 11] = [1, 2, 3, 4, 5, 6, 7, 11, 20, 101, 100_001];
+/// So many numbers of the rule itself are tried as inputs. Each one lets the table grow.
+const MAX_OWN_NUMBERS: usize = 3;
+/// The range of these numbers. Smaller ones are in every table, and larger ones would let the rule overflow.
+const OWN_NUMBERS: std::ops::RangeInclusive<u64> = 5..=1_000_000;
 
 /// The values for which a rule is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,25 +71,35 @@ impl Inputs {
     }
 
     /// Inputs that Raft can produce, the simplest first. So no entry is of a later term than its leader.
-    pub(super) fn table(decision: Decision) -> Vec<Inputs> {
-        let mut table = Vec::new();
-        match decision {
+    pub(super) fn table(rule: &WrittenRule) -> Vec<Inputs> {
+        let own = own_numbers(&rule.text);
+        let with_own =
+            |usual: &[u64]| -> BTreeSet<u64> { usual.iter().chain(&own).copied().collect() };
+        let (mut table, terms) = (Vec::new(), with_own(&TERMS));
+        match rule.decision {
             Decision::Vote => {
-                let indexes = [1, 2, 3, 4, 5, HUGE_INDEX];
-                let filled = TERMS.map(|term| indexes.map(|index| (term, index)));
-                let logs = [&[(0, 0)], filled.as_flattened()].concat();
+                let (mut logs, indexes) = (vec![(0, 0)], with_own(&INDEXES));
+                for &term in &terms {
+                    logs.extend(indexes.iter().map(|&index| (term, index)));
+                }
                 for &theirs in &logs {
                     table.extend(logs.iter().map(|&mine| Inputs::Vote { theirs, mine }));
                 }
             }
             Decision::Commit => {
-                let sizes = SIZES
-                    .into_iter()
-                    .flat_map(|nodes| (1..=nodes).map(move |it| (it, nodes)));
+                let sizes = with_own(&SIZES).into_iter().flat_map(|nodes| {
+                    let half = nodes / 2;
+                    let copies =
+                        with_own(&[1, 2, 3, 4, 5, 6, half, half + 1, half + 2, nodes - 1, nodes]);
+                    let possible = copies
+                        .into_iter()
+                        .filter(move |it| (1..=nodes).contains(it));
+                    possible.map(move |it| (it, nodes))
+                });
                 for (copies, nodes) in sizes {
-                    for current_term in TERMS {
-                        let terms = TERMS.into_iter().filter(|term| *term <= current_term);
-                        table.extend(terms.map(|entry_term| Inputs::Commit {
+                    for &current_term in &terms {
+                        let earlier = terms.range(..=current_term);
+                        table.extend(earlier.map(|&entry_term| Inputs::Commit {
                             copies,
                             nodes,
                             entry_term,
@@ -104,6 +121,15 @@ impl Inputs {
             !paper
         )
     }
+}
+
+/// The first numbers in the text of a rule, each with the next one: its answer may change there.
+fn own_numbers(text: &str) -> Vec<u64> {
+    let words = text.split(|it: char| !it.is_ascii_digit() && it != '_');
+    let numbers = words.filter_map(|word| word.replace('_', "").parse().ok());
+    let numbers: BTreeSet<u64> = numbers.filter(|it| OWN_NUMBERS.contains(it)).collect();
+    let first = numbers.into_iter().take(MAX_OWN_NUMBERS);
+    first.flat_map(|it| [it, it + 1]).collect()
 }
 
 impl fmt::Display for Inputs {

@@ -50,7 +50,7 @@ pub(super) const fn scripts(decision: Decision) -> &'static [&'static str] {
 /// Evaluates the rule on the whole table, and returns the verdict that it gets if no script shows harm.
 pub(super) fn verdict_without_harm(rule: &WrittenRule) -> Result<RuleVerdict, BadRule> {
     let expression = Expression::parse(rule)?;
-    let (table, scripts) = (Inputs::table(rule.decision), scripts(rule.decision).len());
+    let (table, scripts) = (Inputs::table(rule), scripts(rule.decision).len());
     let mut difference = None;
     for &inputs in &table {
         if expression.evaluate(inputs)? != inputs.by_paper() {
