@@ -157,7 +157,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("zonemq-tests", &[]),
-    ("zonemq-checks", &["zonemq-bench", "zonemq-tests"]),
+    (
+        "zonemq-checks",
+        &["zonemq-bench", "zonemq-test", "zonemq-tests"],
+    ),
     ("zonemq-conventions", &[]),
     (WIRE_SAMPLES, &[]),
 ];

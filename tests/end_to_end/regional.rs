@@ -97,7 +97,8 @@ async fn receiver_that_hangs_up_at_the_router_takes_no_message() {
 async fn response_of_megabytes_arrives_whole_through_the_router() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let orders = Queue::create(&connect(cluster.regional()), "orders", &[]).await;
-    let body = Vec::from_iter((100_000..250_000).map(|it| it.to_string())).concat();
+    let numbers: Vec<String> = (100_000..250_000).map(|it| it.to_string()).collect();
+    let body = numbers.concat();
     for _ in 0..3 {
         orders.send(&body).await;
     }

@@ -1,5 +1,7 @@
 //! Assembles, starts and stops a node.
 
+mod cluster_tasks;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -47,14 +49,12 @@ use crate::leader::topic_contracts::ContractChecker;
 use crate::leader::topic_filters::FilterEvaluator;
 use crate::member_list::MemberList;
 use crate::member_list::stored_addresses::Trust;
-use crate::membership::rules_upgrade::RulesUpgrade;
-use crate::membership::{address_reset, reconciler};
 use crate::metrics::registry::Metrics;
 use crate::mistakes::Mistakes;
 use crate::peer_queries;
+use crate::placement::group_tasks;
 use crate::placement::group_tasks::WAITING_EVENTS;
 use crate::placement::replicas::Replicas;
-use crate::placement::{group_tasks, planner};
 use crate::policies::authorizer::Authorizer;
 use crate::router_links;
 use crate::routing::forwarding;
@@ -63,19 +63,15 @@ use crate::routing::reports::Reports;
 use crate::routing::route::Absence;
 use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
-use crate::secrets::cluster_secrets;
-use crate::setup::hints;
 use crate::slow_zones::{leaders, measurements};
 use crate::space::disk::DiskMonitor;
 use crate::space::slowdown::Slowdown;
-use crate::spread::{readings, repair};
 use crate::startup::Startup;
 use crate::statistics::message_counts::MessageCounters;
 use crate::statistics::partition_readings::PartitionReadings;
 use crate::statistics::queue_history::QueueHistory;
 use crate::status::context::StatusContext;
-use crate::status::{settings_check, survey};
-use crate::webhooks::workers;
+use crate::status::settings_check;
 
 // The crate `admin` predicts the impact of faults without depending on `raft`, so its copies of these timings must match.
 const _: () = {
@@ -307,7 +303,7 @@ impl Node {
         ));
         let config = &node.api.config;
         background.spawn(peer_queries::serve(node.clone(), inspections));
-        start_cluster_tasks(&node, settled, &mut background);
+        cluster_tasks::start(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
         group_tasks::start(&router, &service, events, &mut background);
@@ -443,26 +439,6 @@ async fn mark_removal(world: AnyWorld, data: PathBuf) {
     }
 }
 
-/// Starts background tasks that watch the cluster.
-fn start_cluster_tasks(
-    node: &Contexts,
-    settled: watch::Sender<bool>,
-    background: &mut JoinSet<()>,
-) {
-    let (membership, router) = (&node.membership, &node.membership.router);
-    background.spawn(rules_upgrade(&membership.config, settled).run(membership.clone()));
-    background.spawn(reconciler::run(membership.clone()));
-    background.spawn(address_reset::run(membership.clone()));
-    background.spawn(planner::run(node.placement.clone()));
-    background.spawn(survey::run(node.status.clone()));
-    background.spawn(readings::run(router.clone()));
-    background.spawn(repair::run(router.clone()));
-    background.spawn(hints::run(router.clone()));
-
-    background.spawn(workers::run(node.webhooks.clone()));
-    background.spawn(cluster_secrets::wrap_for_all_keys(node.secrets.clone()));
-}
-
 fn replicas_of(groups: &Groups) -> Vec<Arc<Group>> {
     groups.replicas().map(|it| it.group.clone()).collect()
 }
@@ -491,15 +467,6 @@ async fn connect_peers(world: &AnyWorld, config: &NodeConfig) -> Result<Peers, S
     }
     peers.check_single_instance(at).await?;
     Ok(peers)
-}
-
-fn rules_upgrade(config: &NodeConfig, settled: watch::Sender<bool>) -> RulesUpgrade {
-    RulesUpgrade {
-        me: config.id,
-        build: config.build.clone(),
-        raise_after: config.raise_rules_after,
-        settled,
-    }
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ impl Region {
     /// The leader is cut off from the other nodes while sends are at all stages of their way.
     fn cut_leader(&mut self, pause: Duration) -> anyhow::Result<()> {
         let node = self.used_node()?;
-        let bodies = Vec::from_iter((0..10).map(|it| it.to_string()));
+        let bodies: Vec<String> = (0..10).map(|it| it.to_string()).collect();
         let mut sends = Vec::new();
         for body in &bodies {
             if sends.len() == bodies.len() / 2 {
