@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+mod crate_layers;
 mod imports;
 mod links;
 mod suites;

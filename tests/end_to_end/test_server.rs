@@ -51,7 +51,8 @@ async fn reads_write_no_log_entry_and_the_deletions_of_a_reset_share_entries() {
     const QUEUES: u64 = 200;
     let (_server, api) = start();
     let entries = async || {
-        let status = api.get("/admin/status").await.value();
+        let (_, status) = api.page(Method::GET, "/admin/status").await;
+        let status: Value = serde_json::from_str(&status).expect("JSON");
         status["applied_index"].as_u64().expect("an index")
     };
     let of_queue = |it| json!({ "QueueName": format!("q{it}"), "QueueUrl": format!("q{it}") });

@@ -20,7 +20,6 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
 use zonemq_raft::Lease;
-use zonemq_world::{Random, World};
 
 use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
@@ -78,7 +77,8 @@ impl Origin {
 
 impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
-        let router_leases = Arc::new(RouterLeases::new(node.api.world.random().next_u64()));
+        let session = node.api.router.groups.of_cluster().session.id();
+        let router_leases = Arc::new(RouterLeases::new(session.0));
         let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {

@@ -45,7 +45,7 @@ fn subscribers_with_tenants_failures_and_dead_letters_keep_all_guarantees_throug
              arrivals.per_second = 2
              subscribers = {{ a.fail_percent = 60, b = {{}} }}
              tenants = {{ x = {{}}, y = {{}} }}
-             run = {{ seconds = 8, surprises = false }}
+             run = {{ seconds = 20, surprises = false }}
              fault = [{{ kind = 'kill', target = 'leader', at = 2, lasts = 2 }}]
              expect.tenants.x.dead_letters.min = 1"
         );

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sha1::{Digest, Sha1};
 use tokio::time::Instant;
 use zonemq_raft::timing::millis;
 use zonemq_raft::{Grant, Lease};
@@ -36,7 +37,10 @@ pub(crate) struct RouterLeases {
 }
 
 impl RouterLeases {
-    pub(crate) fn new(random: u64) -> RouterLeases {
+    /// `session` is the random id of this process. Everybody can read the clock, so that begins at a hash of it.
+    pub(crate) fn new(session: u64) -> RouterLeases {
+        let hash = Sha1::digest(session.to_be_bytes());
+        let random = u64::from_be_bytes(std::array::from_fn(|at| hash[at]));
         // Only 52 random bits are used, so that the clock fits into a JSON number without rounding.
         RouterLeases {
             started: Instant::now(),

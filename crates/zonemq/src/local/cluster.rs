@@ -50,6 +50,7 @@ pub(crate) struct ShapeArgs {
 
 /// A local cluster, as stored in `cluster.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Cluster {
     /// Name of the cluster. Data folders of nodes in other clusters are rejected.
     #[serde(rename = "cluster")]

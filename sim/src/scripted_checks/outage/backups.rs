@@ -37,13 +37,6 @@ pub(in crate::scripted_checks) fn check_backups(seed: u64) -> anyhow::Result<Vec
     let outage = Outage::begin(seed, random, 1 + u8::from(is_large), queue_groups)?;
     Ok(outage.judge(|outage| {
         let task = MoveTask::prepare(&mut outage.operator)?;
-        if let Some(task) = &task {
-            // At first, one node leads all groups, and would capture them at the same moment.
-            let has_moved = |it: &Operator| task.bystander(it).is_some();
-            outage
-                .operator
-                .wait_for("the leaders move apart", has_moved)?;
-        }
         outage.work_for(Duration::from_secs(1), true)?;
         if is_large && outage.random.draw(|rng| rng.random_bool(0.3)) {
             outage.operator.add_node(ZONES[0])?;
@@ -170,7 +163,8 @@ impl Outage {
             .cluster
             .fabric
             .set(from, to, LinkRule::passing(Passage::Held));
-        self.work_for(Duration::from_millis(1_500), true)?;
+        // A stall of a second would make a new connection time out, and the backup would capture all groups anew.
+        self.work_for(Duration::from_millis(800), true)?;
         self.operator
             .cluster
             .fabric
