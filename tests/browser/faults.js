@@ -50,12 +50,10 @@ describe("faults in the lab", () => {
     const page = await cluster.open("lab");
     await press(page, "Stop");
     await page.getByText("The load has ended").waitFor();
-    for (const node of ["n2", "n3"]) {
-      cluster.zonemq("fault", "isolate", node, "--no-watch");
-      // A prediction begins with the last picture before its fault, which must be one without the queue of the load.
-      const fault = page.locator("#faults li", { hasText: new RegExp(`^isolate ${node}`) });
-      await fault.getByText(/^Predicted: /).waitFor();
-    }
+    // A prediction names the queues of the page's latest poll, which must be one after the load.
+    const map = await page.evaluateHandle(() => import("/console/map.js"));
+    await page.waitForFunction((it) => it.contentsOf(0)?.queue_names?.join() === "waited", map);
+    for (const node of ["n2", "n3"]) cluster.zonemq("fault", "isolate", node, "--no-watch");
     await page.locator("#faults .observed", { hasText: "unavailable" }).first().waitFor();
     await press(page, "Heal all");
     const ended = page.locator("#ended-faults li", { hasText: /^isolate n3/ });
