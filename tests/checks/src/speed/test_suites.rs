@@ -155,6 +155,12 @@ fn end_of_with(file: &Path) -> anyhow::Result<f64> {
         "http://{}/2015-03-31/functions/f/invocations",
         function.local_addr()?
     );
+    // A trigger receives only after its function's server has read a probe to the end, and has closed it.
+    std::thread::spawn(move || {
+        for mut probe in function.incoming().flatten() {
+            let _ = std::io::copy(&mut probe, &mut std::io::sink());
+        }
+    });
     std::fs::write(file, format!("[functions.f]\nurl = '{url}'\nqueue = 'q'\n"))?;
     let (queues, mut times) = (format!("--queues={}", file.display()), Vec::new());
     for _ in 0..ROUNDS {
