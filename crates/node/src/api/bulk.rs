@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-/// With this many open requests, the cost of an entry no longer matters, and clients' requests still get their turn.
+/// The most requests that are open at once: enough to share the cost of a log entry, and few enough that clients get a turn.
 const CONCURRENT: usize = 256;
 
 /// Runs the requests, and returns their results in order, or the first error in that order.

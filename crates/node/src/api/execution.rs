@@ -44,7 +44,7 @@ impl Missed {
     }
 }
 
-/// What disturbs or identifies the execution of a call.
+/// How a call is executed: as usual, under chaos, or under the request id of a regional router.
 #[derive(Clone, Copy)]
 pub(super) enum Mode<'a> {
     Plain,

@@ -15,7 +15,7 @@ use super::tls_acceptor::{TLS_HANDSHAKE, TlsServer};
 /// The first byte of the link of a regional router. Neither HTTP nor TLS begins with it.
 pub(crate) const LINK_START: u8 = 0;
 
-/// What a port serves besides plain HTTP.
+/// The protocols that a port serves besides plain HTTP.
 #[derive(Clone, Default)]
 pub(crate) struct Protocols {
     pub(crate) tls: Option<TlsServer>,

@@ -36,9 +36,9 @@ const MEMORY_CHECK: Duration = Duration::from_millis(250);
 
 /// The body of a request to a node.
 pub(crate) enum RequestBody {
-    /// It is read from an HTTP connection.
+    /// A body that must still be read from an HTTP connection.
     Arriving(Incoming),
-    /// It has arrived in a frame of a regional router, and is small.
+    /// A body of at most 16 KiB that has arrived in a frame of a regional router.
     Whole(Bytes),
 }
 

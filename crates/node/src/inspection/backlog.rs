@@ -197,7 +197,7 @@ impl Backlog {
 }
 
 impl Reason {
-    /// Its name for tools, which must stay stable.
+    /// The reason's name for tools, which must stay stable.
     pub(super) fn code(self) -> &'static str {
         match self {
             Reason::Unavailable => "unavailable",

@@ -51,7 +51,7 @@ pub(crate) struct QueueReport {
     condition: Option<Condition>,
     /// Why messages wait, in a few words. Empty if none wait, or if the reason is unknown.
     reason: String,
-    /// The same as a name, such as `in_flight`.
+    /// The code of `reason` for tools, such as `in_flight`.
     #[serde(default)]
     reason_code: String,
 }

@@ -46,7 +46,7 @@ pub(crate) struct Caller {
     pub(crate) identity: Option<Identity>,
 }
 
-/// What the attempts of one request at several nodes have in common, so that the request takes effect once.
+/// The request id and the history that a router sends with each attempt, so that the request takes effect once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Identity {
     Receive(Resumable),

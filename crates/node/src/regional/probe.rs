@@ -56,10 +56,10 @@ pub(super) struct Report {
     pub(super) failing_services: FailingServices,
 }
 
-/// What a node accepts from a router besides single HTTP requests.
+/// The features that a node offers a router besides single HTTP requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Accepts {
-    /// Whether it executes a request under the router's id, and recognizes its repeat (see `repeats.rs`).
+    /// Whether the node executes a request under the router's id, and recognizes its repeat (see `repeats.rs`).
     pub(super) repeats: bool,
     /// The version of its links. A node without a cluster key accepts none.
     pub(super) link: Option<u8>,

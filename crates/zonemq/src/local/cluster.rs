@@ -65,7 +65,7 @@ pub(crate) struct Cluster {
     /// Whether its data is deleted when it stops.
     #[serde(default)]
     pub(crate) temporary: bool,
-    /// Whether it runs a scenario, whose figures depend on the time of a sync.
+    /// Whether the cluster runs a scenario, whose figures depend on the time of a sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_measured: bool,
     /// Whether its nodes stop by themselves when `zonemq up` ends.
@@ -229,7 +229,7 @@ impl Cluster {
         Ok(self)
     }
 
-    /// Whether its node need not sync. A sync only guards against a crash of the machine, which ends a temporary cluster.
+    /// Whether the cluster's only node need not sync. A sync only guards against a crash of the machine, which ends a temporary cluster.
     pub(crate) fn skips_syncs(&self) -> bool {
         self.temporary && self.nodes.len() == 1 && !self.is_measured
     }

@@ -50,7 +50,7 @@ struct Calls {
     pings: u32,
 }
 
-/// What an open call waits for. If this is dropped, the call fails.
+/// The part of its response that an open call waits for. Dropping this entry makes the call fail.
 enum Awaited {
     Response(oneshot::Sender<Reply>),
     LargeBody {

@@ -27,7 +27,7 @@ pub(crate) fn small_bytes() -> usize {
     limit(Limit::BytesInAFrame, 16 << 10)
 }
 
-/// What a frame means. The order is the format.
+/// The kind of a frame. A variant's position is its byte on the link, so new ones go at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
