@@ -18,9 +18,11 @@ def rule(app, target, **parameters):
 
 
 def put_events(app, *orders):
-    for order in orders:
-        entry = {"Source": "shop", "DetailType": "order", "Detail": json.dumps({"order": order})}
-        app.events.put_events(Entries=[entry])
+    """Ten in each call, so that some wait in the outbox together."""
+    details = [json.dumps({"order": it}) for it in orders]
+    entries = [{"Source": "shop", "DetailType": "order", "Detail": it} for it in details]
+    for first in range(0, len(entries), 10):
+        app.events.put_events(Entries=entries[first : first + 10])
 
 
 @pytest.mark.parametrize("kind", ["queue", "topic"])
@@ -80,6 +82,14 @@ def test_an_event_that_cannot_be_delivered_gets_one_line(server, app, exists, re
     put_events(app, "x" * 2000)
     (line,) = eventually(server.new_warnings)
     assert reason in line
+
+
+def test_a_refused_event_among_many_loses_and_repeats_no_other(server, app):
+    rule(app, app.queue("work", MaximumMessageSize="1024"))
+    put_events(app, *range(4), "x" * 2000, *range(4, 9))
+    (line,) = eventually(server.new_warnings)
+    assert "is lost" in line
+    assert sorted(it["detail"]["order"] for it in app.events_in("work", 9)) == list(range(9))
 
 
 def test_a_kept_queue_gets_events_after_each_reset_of_ministack(server, app):

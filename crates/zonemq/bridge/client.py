@@ -86,6 +86,12 @@ class Call(NamedTuple):
     operation: str
     parameters: Json
 
+    def is_of_deployment(self) -> bool:
+        has_messages = "message" in self.operation or "publish" in self.operation
+        # A bucket sends this during its deployment, which must not use up a scenario.
+        body = self.parameters.get("MessageBody") or self.parameters.get("Message") or ""
+        return not has_messages or '"s3:TestEvent"' in str(body)
+
 
 class Zonemq:
     """Calls the regional address, and the nodes in turn if there is none or nothing listens."""
@@ -169,11 +175,7 @@ class Zonemq:
         from botocore.config import Config  # noqa: PLC0415
         from botocore.session import Session  # noqa: PLC0415
 
-        has_messages = "message" in call.operation or "publish" in call.operation
-        # A bucket sends this during its deployment, which must not use up a scenario.
-        body = call.parameters.get("MessageBody") or call.parameters.get("Message") or ""
-        is_of_deployment = not has_messages or '"s3:TestEvent"' in str(body)
-        agent = AGENT_OF_SETTINGS if is_of_deployment else AGENT_OF_MESSAGES
+        agent = AGENT_OF_SETTINGS if call.is_of_deployment() else AGENT_OF_MESSAGES
         identity = (url, call.scope, call.service, agent, timeout)
         with self._creating:
             if identity not in self._clients:

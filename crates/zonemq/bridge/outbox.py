@@ -7,16 +7,27 @@ target keep their order, and arrive twice only if a response was lost.
 
 import collections
 import contextvars
+import itertools
 import threading
 import time
 from typing import NamedTuple
 
-from client import RETRY_SECONDS, Call, RefusedError, Scope, UnavailableError, Zonemq, url_of_queue
+from client import (
+    RETRY_SECONDS,
+    Call,
+    Json,
+    RefusedError,
+    Scope,
+    UnavailableError,
+    Zonemq,
+    url_of_queue,
+)
 from lines import Lines
 
 # For all targets together.
 MAX_WAITING_BYTES = 256 << 20
 STUCK_SECONDS = 30
+SQS_BATCH = 10
 # A reset deletes the queues before it tells the bridge. An event that it drops is not lost.
 RESET_GRACE_SECONDS = 1
 
@@ -32,6 +43,22 @@ class Event(NamedTuple):
     resets: int
     posted: float
     size: int
+
+
+def as_batch(events: list[Event]) -> Event | None:
+    """One call for several events of a target, if they are messages for a queue."""
+    first = events[0]
+    if len(events) == 1 or not all(
+        it.call.operation == "send_message"
+        and not it.call.is_of_deployment()
+        and (it.call.scope, it.resets) == (first.call.scope, first.resets)
+        for it in events
+    ):
+        return None
+    entries = [it.call.parameters | {"Id": str(number)} for number, it in enumerate(events)]
+    (url, *_) = [it.pop("QueueUrl", None) for it in entries]
+    parameters = {"QueueUrl": url, "Entries": entries}
+    return first._replace(call=Call(first.call.scope, "sqs", "send_message_batch", parameters))
 
 
 class Outbox:
@@ -85,13 +112,25 @@ class Outbox:
         with self._changed:
             events = self._waiting[target]
         while True:
-            self._deliver(target, events[0])
             with self._changed:
-                self._waiting_bytes -= events.popleft().size
+                oldest = list(itertools.islice(events, SQS_BATCH))
+            for event in self._send_together(oldest):
+                self._deliver(target, event)
+            with self._changed:
+                self._waiting_bytes -= sum(events.popleft().size for _ in oldest)
                 if not events:
                     del self._waiting[target]
                     self._changed.notify_all()
                     return
+
+    def _send_together(self, events: list[Event]) -> list[Event]:
+        """Tries one batch. Returns the events that are left, which get their errors one by one."""
+        try:
+            response = self._send_unless_reset(batch) if (batch := as_batch(events)) else {}
+        except (UnavailableError, RefusedError):
+            return events
+        sent = {int(it["Id"]) for it in response.get("Successful", [])}
+        return [it for number, it in enumerate(events) if number not in sent]
 
     def _deliver(self, target: str, event: Event) -> None:
         stuck_at = time.monotonic() + STUCK_SECONDS
@@ -110,13 +149,13 @@ class Outbox:
                     self._give_up(target, event, error)
                 return
 
-    def _send_unless_reset(self, event: Event) -> None:
+    def _send_unless_reset(self, event: Event) -> Json:
         with self._changed:
             if event.resets != self.resets:
-                return
+                return {}
             self._open_sends += 1
         try:
-            self._zonemq.attempt(event.call)
+            return self._zonemq.attempt(event.call)
         finally:
             with self._changed:
                 self._open_sends -= 1

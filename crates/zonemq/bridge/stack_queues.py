@@ -36,11 +36,17 @@ def attributes_in(properties: Json) -> Json:
     return {name: as_text(it) for name, it in properties.items() if name not in fixed}
 
 
+def described(url: str, arn: str) -> Created:
+    return url, {"Arn": arn, "QueueName": name_in(url), "QueueUrl": url}
+
+
 class Queues:
     def __init__(self, zonemq: Zonemq) -> None:
         self._zonemq = zonemq
         # Two stacks must not both find a name free.
         self._creating = threading.Lock()
+        # The ARNs of a scope differ only in the name, and a call for each would slow a stack down.
+        self._arn_prefixes: dict[Scope, str] = {}
 
     def create(self, logical_id: str, properties: Json, stack: str) -> Created:
         is_fifo = is_true(properties.get("FifoQueue"))
@@ -49,10 +55,12 @@ class Queues:
         )
         attributes = attributes_in(properties) | ({"FifoQueue": "true"} if is_fifo else {})
         with self._creating:
-            # CreateQueue succeeds for an existing queue with the same attributes.
-            with unless_missing():
-                self._zonemq.call("sqs", "get_queue_url", QueueName=name)
-                raise ValueError(f"A queue with the name {name} already exists")
+            # CreateQueue succeeds for an existing queue with the same attributes. A generated name
+            # is random, so no queue has it.
+            if properties.get("QueueName"):
+                with unless_missing():
+                    self._zonemq.call("sqs", "get_queue_url", QueueName=name)
+                    raise ValueError(f"A queue with the name {name} already exists")
             created = self._zonemq.call(
                 "sqs",
                 "create_queue",
@@ -60,15 +68,18 @@ class Queues:
                 Attributes=attributes,
                 tags=tags_in(properties),
             )
-        return self.adopt(created)
+        if prefix := self._arn_prefixes.get(Scope.current()):
+            return described(created["QueueUrl"], prefix + name)
+        adopted = self.adopt(created)
+        self._arn_prefixes[Scope.current()] = adopted[1]["Arn"].removesuffix(name)
+        return adopted
 
     def adopt(self, identifier: Json) -> Created:
         url = identifier["QueueUrl"]
         found = self._zonemq.call(
             "sqs", "get_queue_attributes", QueueUrl=url, AttributeNames=["QueueArn"]
         )
-        arn = found["Attributes"]["QueueArn"]
-        return url, {"Arn": arn, "QueueName": name_in(url), "QueueUrl": url}
+        return described(url, found["Attributes"]["QueueArn"])
 
     def update(self, url: str, old: Json, new: Json, _stack: str) -> Created:
         attributes = changes(attributes_in(old), attributes_in(new), DEFAULTS)
