@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tokio::sync::{Semaphore, watch};
+use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, SharedMd5};
-use zonemq_world::{AnyWorld, World};
+use zonemq_world::{AnyWorld, Clock, World};
 
 use crate::access::authentication::Authenticator;
 use crate::access::context::AccessContext;
 use crate::admin::context::AdminContext;
 use crate::api::context::ApiContext;
+use crate::api::emulator_connections::EmulatorConnections;
 use crate::backup;
 use crate::backup::context::BackupContext;
 use crate::cluster_query::peer::PeerClient;
@@ -181,6 +183,7 @@ impl Contexts {
             recorder: recorder.clone(),
             request_bodies: RequestBodies::new(config.memory_budget.bodies_bytes()),
             body_sums: SharedMd5::default(),
+            emulator_connections: EmulatorConnections::default(),
         });
         let inspection = Arc::new(InspectionContext {
             world: world.clone(),
@@ -193,6 +196,7 @@ impl Contexts {
             recorder: recorder.clone(),
             queue_readings: QueueReadings::default(),
             functions: FunctionReports::default(),
+            started: Millis(world.clock().now_millis()),
         });
         let admin = Arc::new(AdminContext {
             world: world.clone(),

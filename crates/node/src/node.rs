@@ -178,6 +178,7 @@ impl Node {
             answer,
             limit,
             responses.clone(),
+            peers.ticks(),
             stopping.clone(),
         ));
 

@@ -82,13 +82,13 @@ impl ClockSync {
                 leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader)
             };
             let pause = if now.leader.is_some_and(is_due) {
-                FOLLOW_PAUSE
+                sleep(FOLLOW_PAUSE)
             } else {
-                NOTE_PAUSE
+                self.peers.ticks().sleep(NOTE_PAUSE)
             };
             tokio::select! {
-            changed = self.leadership.changed() => if changed.is_err() { return },
-            () = sleep(pause) => {}
+                changed = self.leadership.changed() => if changed.is_err() { return },
+                () = pause => {}
             }
         }
     }

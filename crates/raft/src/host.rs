@@ -65,6 +65,7 @@ impl Host {
         let mut tasks = JoinSet::new();
         let lacks_space = Arc::<AtomicBool>::default();
         tasks.spawn(snapshot_schedule::run(
+            peers.ticks(),
             wal.clone(),
             snapshot_log_bytes,
             lacks_space.clone(),

@@ -65,6 +65,8 @@ mod log_throttle;
 mod members;
 mod notes;
 mod role;
+mod ticks;
+
 pub mod timing;
 
 pub mod codec;
@@ -100,12 +102,14 @@ pub use snapshots::file::UnsupportedRules;
 pub use storage::entry::{CommandSummary, EntryKind, EntrySummary};
 pub use storage::recent_entries::MAX_RECENT_ENTRIES;
 pub use teaching::tap::{RaftMessage, Tap, TappedFrame};
+pub use ticks::Ticks;
 pub use transport::duplicate_node::DuplicateNode;
 pub use transport::exclusion::ExclusionReason;
 pub use transport::identity::NodeIdentity;
 pub use transport::link_security::{LinkKey, LinkKeyError};
 pub use transport::message_trace;
-pub use transport::peers::{Pause, Peers};
+pub use transport::peer::Pause;
+pub use transport::peers::Peers;
 pub use transport::recent_times::{RecentTimes, TimeRange};
 pub use transport::rpc_client::RpcError;
 pub use types::NodeId;

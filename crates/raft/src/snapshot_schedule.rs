@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, interval};
+use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Wal};
@@ -21,6 +21,7 @@ use zonemq_wal::{GroupId, Wal};
 use crate::applied::{self, Applied, AppliedBytes};
 use crate::raft::Raft;
 use crate::storage::compaction::Compactor;
+use crate::ticks::Ticks;
 
 const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
 /// The latest entries of a group are purged once this many full segments follow theirs. openraft would keep them for
@@ -47,13 +48,14 @@ pub(crate) struct Scheduled {
 
 /// Starts a round when it is due: see [`is_due`]. Groups join through `new`, and leave when they end.
 pub(crate) async fn run(
+    ticks: Ticks,
     wal: Wal,
     log_bytes: u64,
     lacks_space: Arc<AtomicBool>,
     mut new: mpsc::UnboundedReceiver<Scheduled>,
 ) {
     let mut groups: Vec<Scheduled> = Vec::new();
-    let mut checks = interval(SNAPSHOT_CHECK);
+    let mut checks = ticks.every(SNAPSHOT_CHECK);
     let (mut last, mut rounds_owed) = (Instant::now(), 0);
     let mut last_release = Instant::now();
     let mut deleted_bodies = DeletedBodies::default();

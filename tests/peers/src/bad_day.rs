@@ -22,6 +22,8 @@ const SEND_TIMEOUT: Duration = Duration::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 const RECOVERED_WITHIN: Duration = Duration::from_mins(10);
+/// The time after the last send in which a broker may return its buffers to the system.
+const MEMORY_AFTER: Duration = Duration::from_secs(9);
 const FILLING_SENDERS: usize = 50;
 const BATCH: usize = 10;
 
@@ -76,6 +78,7 @@ pub(crate) async fn run(
         anyhow::Ok(())
     };
     try_join_all((0..FILLING_SENDERS).map(fill)).await?;
+    sleep(MEMORY_AFTER).await;
     let filled_mib = memory_at_rest(&broker).await?;
     // Each failover has two sends. A repeated one can only add messages.
     let acknowledged = messages + 2 * u64::from(kills);

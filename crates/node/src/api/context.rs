@@ -7,6 +7,7 @@ use zonemq_recording::Recorder;
 use zonemq_sqs::{Defaults, SharedMd5};
 use zonemq_world::AnyWorld;
 
+use super::emulator_connections::EmulatorConnections;
 use crate::access::authentication::Authenticator;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
@@ -38,6 +39,7 @@ pub(crate) struct ApiContext {
     pub(crate) recorder: Recorder,
     pub(crate) request_bodies: RequestBodies,
     pub(crate) body_sums: SharedMd5,
+    pub(crate) emulator_connections: EmulatorConnections,
 }
 
 impl ApiContext {

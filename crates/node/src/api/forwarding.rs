@@ -16,15 +16,14 @@ use axum::http::header::{
 use axum::http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::client::conn::http1::Builder;
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::time::timeout;
 use zonemq_sqs::OtherService;
 use zonemq_sqs::shared::signed_service;
-use zonemq_world::{AnyWorld, Network, World};
+use zonemq_world::{AnyWorld, World};
 
 use super::context::ApiContext;
+use super::emulator_connections::EmulatorConnections;
 use super::forwarded_targets::TargetWatch;
 use crate::access::path_permissions::{is_own_path, only_resembles_own_path};
 use crate::bridge;
@@ -46,11 +45,8 @@ pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
 const NOT_OFFERED: &str = "This server does not offer this service. In the image zonemq-localstack, add it to the variable SERVICES. \
                            A service that runs code, such as Lambda, also needs the command --other-services-from-anywhere.";
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
-/// The maximum number of headers in a response. It is high because each item of an S3 object's metadata is a header.
-const MAX_HEADERS: usize = 2048;
 
 fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
     let mut head = Request::new(Bytes::new());
@@ -77,6 +73,7 @@ pub(crate) fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) 
 pub(crate) struct Forwarding<'a> {
     pub(crate) to: &'a OtherServices,
     pub(crate) world: &'a AnyWorld,
+    pub(crate) connections: &'a EmulatorConnections,
     pub(crate) origin_check: &'a OriginCheck,
     pub(crate) plain_http: PlainHttp,
     pub(crate) failing: FailingServices,
@@ -106,6 +103,7 @@ impl<'a> Forwarding<'a> {
         Some(Forwarding {
             to: node.config.other_services.as_ref()?,
             world: &node.world,
+            connections: &node.emulator_connections,
             origin_check: &node.origin_check,
             plain_http: node.config.plain_http,
             failing: (node.config.faults.as_ref())
@@ -267,19 +265,8 @@ impl<'a> Forwarding<'a> {
         remove_hop_headers(request.headers_mut());
         self.to
             .add_secret(bridge::HEADER_OF_CALLS, request.headers_mut());
-        let stream = timeout(
-            CONNECT_TIMEOUT,
-            self.world.network().connect(&self.to.address),
-        )
-        .await??;
-        let (mut sender, connection) = Builder::new()
-            .preserve_header_case(true)
-            .max_headers(MAX_HEADERS)
-            .handshake(TokioIo::new(stream))
-            .await?;
-        // The connection's task ends with the body of the response.
-        tokio::spawn(connection);
-        let mut response = sender.send_request(request).await?.map(Body::new);
+        let sending = (self.connections).send(self.world, &self.to.address, request);
+        let mut response = sending.await?.map(Body::new);
         remove_hop_headers(response.headers_mut());
         // The HTTP version belongs to each hop, so the emulator's version is not passed on.
         *response.version_mut() = axum::http::Version::default();

@@ -4,6 +4,7 @@ mod arn_lookup;
 pub(crate) mod bulk;
 pub(crate) mod chaos;
 pub(crate) mod context;
+pub(crate) mod emulator_connections;
 pub(crate) mod execution;
 mod forwarded_targets;
 pub(crate) mod forwarding;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use zonemq_admin::responses::DiskSpace;
 use zonemq_raft::{Group, GroupId, Peers};
 
@@ -83,7 +83,7 @@ impl Coordinator {
                 }
             };
             tokio::select! {
-                () = sleep(pause) => {}
+                () = self.peers.ticks().sleep(pause) => {}
                 () = self.disk_monitor.refresh.notified() => {}
                 Ok(()) = leadership.changed() => {}
                 Ok(_) = disk.wait_for(|disk| disk.is_full != is_full) => {}

@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
 use zonemq_admin::memory::{LargeQueue, MemoryUse, SLOWDOWN_END_PERCENT, WARNING_PERCENT};
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::state::State;
@@ -53,7 +52,7 @@ pub(crate) fn run(router: Router, budget: MemoryBudget) -> impl Future<Output = 
     let mut pause = check.run();
     async move {
         loop {
-            sleep(pause).await;
+            check.router.peers.ticks().sleep(pause).await;
             pause = check.run();
         }
     }

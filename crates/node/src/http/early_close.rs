@@ -17,7 +17,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::task::yield_now;
-use tokio::time::{Instant, Sleep, sleep_until, timeout};
+use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
+use zonemq_raft::Ticks;
 
 /// How long after the last byte of a send an orderly close of its connection is hidden from hyper.
 pub(super) const GRACE: Duration = Duration::from_secs(2);
@@ -28,9 +29,9 @@ const STALL_AFTER: Duration = TICK.saturating_mul(2);
 
 /// Detects that the accept loop has not run for a while, as in a paused process. Clones share their state.
 #[derive(Clone)]
-pub(super) struct StallDetector(Arc<Mutex<Ticks>>);
+pub(super) struct StallDetector(Arc<Mutex<Progress>>);
 
-struct Ticks {
+struct Progress {
     last: Instant,
     /// Until this time, the server may still be reading requests that arrived during the last stall.
     catches_up_until: Instant,
@@ -39,7 +40,7 @@ struct Ticks {
 impl StallDetector {
     pub(super) fn new() -> StallDetector {
         let now = Instant::now();
-        StallDetector(Arc::new(Mutex::new(Ticks {
+        StallDetector(Arc::new(Mutex::new(Progress {
             last: now,
             catches_up_until: now,
         })))
@@ -47,10 +48,10 @@ impl StallDetector {
 
     /// Awaits `accept`, and ticks meanwhile. A long wait of the accept loop anywhere else counts as a stall, such as a wait
     /// at the connection limit.
-    pub(super) async fn tick_during<F: Future>(&self, accept: F) -> F::Output {
+    pub(super) async fn tick_during<F: Future>(&self, ticks: Ticks, accept: F) -> F::Output {
         let mut accept = pin!(accept);
         loop {
-            let accepted = timeout(TICK, &mut accept).await;
+            let accepted = timeout_at(ticks.next(TICK), &mut accept).await;
             self.tick();
             if let Ok(accepted) = accepted {
                 return accepted;
@@ -59,16 +60,16 @@ impl StallDetector {
     }
 
     fn tick(&self) {
-        let (mut ticks, now) = (self.0.lock(), Instant::now());
-        if now - ticks.last > STALL_AFTER {
-            ticks.catches_up_until = now + GRACE;
+        let (mut progress, now) = (self.0.lock(), Instant::now());
+        if now - progress.last > STALL_AFTER {
+            progress.catches_up_until = now + GRACE;
         }
-        ticks.last = now;
+        progress.last = now;
     }
 
     fn has_stalled(&self, now: Instant) -> bool {
-        let ticks = self.0.lock();
-        now - ticks.last > STALL_AFTER || now < ticks.catches_up_until
+        let progress = self.0.lock();
+        now - progress.last > STALL_AFTER || now < progress.catches_up_until
     }
 }
 

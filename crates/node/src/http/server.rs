@@ -17,6 +17,7 @@ use hyper_util::server::graceful::GracefulShutdown;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use zonemq_queue::cluster::requester::Transport;
+use zonemq_raft::Ticks;
 use zonemq_world::Listener;
 
 use super::connection_limit::{ConnectionLimit, FREE_CONNECTIONS};
@@ -44,6 +45,7 @@ pub(crate) async fn serve<L, A, F, B>(
     answer: A,
     mut connection_limit: ConnectionLimit,
     responses: BodyMemory,
+    ticks: Ticks,
     mut stopping: watch::Receiver<bool>,
 ) where
     L: Listener,
@@ -67,7 +69,7 @@ pub(crate) async fn serve<L, A, F, B>(
     let stalls = StallDetector::new();
     loop {
         let accepted: io::Result<_> = tokio::select! {
-            accepted = stalls.tick_during(listener.accept()) => accepted,
+            accepted = stalls.tick_during(ticks, listener.accept()) => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => break,
         };
         match accepted {
@@ -235,6 +237,7 @@ mod tests {
             answer,
             ConnectionLimit::new(1),
             BodyMemory::new(0),
+            Ticks::start(),
             stopping,
         ));
         (connect, stop)
@@ -356,6 +359,7 @@ mod tests {
             answer,
             limit,
             memory.clone(),
+            Ticks::start(),
             stopping,
         ));
         let mut client = connect(&server).await;

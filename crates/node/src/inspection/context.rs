@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use zonemq_queue::time::Millis;
 use zonemq_recording::Recorder;
 use zonemq_world::AnyWorld;
 
@@ -26,4 +27,6 @@ pub(crate) struct InspectionContext {
     pub(crate) recorder: Recorder,
     pub(crate) queue_readings: QueueReadings,
     pub(crate) functions: FunctionReports,
+    /// The start of the node. Its earlier events of messages were only in memory, and are lost.
+    pub(crate) started: Millis,
 }

@@ -54,7 +54,7 @@ pub(super) struct Trace {
     /// The events of the message while this node was the leader.
     life: Vec<TimelineEvent>,
     /// The time from which events are known. Earlier ones are missing in `life`.
-    life_since_millis: Option<u64>,
+    life_since_millis: u64,
     /// The current time on the clock of the events. Unlike the queue time in `now_millis`, no test advances it.
     life_now_millis: u64,
 }
@@ -214,7 +214,7 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
         queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
         message: found.map(|(_, _, message)| shown_at(now, &message)),
         life,
-        life_since_millis: life_since.map(|since| since.0),
+        life_since_millis: life_since.0,
         life_now_millis: stamp.0,
     }
 }
@@ -225,15 +225,15 @@ fn timeline_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
     is_held: bool,
-) -> (Vec<TimelineEvent>, Option<Millis>) {
-    let (mut life, mut since) = (Vec::new(), None);
+) -> (Vec<TimelineEvent>, Millis) {
+    let (mut life, mut since) = (Vec::new(), node.started);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
 
         let held_at = is_held.then(|| group.time().now());
         life.extend(timeline_of(id, &history, held_at));
-        since = since.max(history.since);
+        since = since.max(history.since.unwrap_or(since));
     }
     life.extend(node.functions.timeline_of(id));
     (TimelineEvent::merged(life, None), since)

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 use zonemq_queue::command::Command;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
-use zonemq_raft::Leadership;
+use zonemq_raft::{Leadership, Ticks};
 
 use super::service::LeaderService;
 
@@ -27,7 +27,7 @@ const MAX_QUEUES_PER_CHECK: usize = 1_000;
 const MAX_TOPICS_PER_CHECK: usize = 100;
 
 /// Runs until the group ends.
-pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
+pub(crate) async fn run(me: u64, ticks: Ticks, service: Arc<LeaderService>) {
     let group = &service.group;
     let mut leadership = group.leadership();
     let leads = |now: &Leadership| now.leader == Some(me);
@@ -40,10 +40,10 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
             Command::GetQueueAttributes { queue } => !service.is_set_back(queue),
             _ => true,
         });
-        let pause = PAUSE.max(began.elapsed() * PAUSE_FACTOR);
+        let earliest = Instant::now() + began.elapsed() * PAUSE_FACTOR;
         // After an error, the next leader repeats the command, and a deleted queue needs nothing.
         join_all(commands.into_iter().map(|it| service.propose_own(it))).await;
-        sleep(pause).await;
+        sleep_until(ticks.next(PAUSE).max(earliest)).await;
     }
 }
 

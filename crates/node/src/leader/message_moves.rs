@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval, timeout_at};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MoveTaskId, QueueKey};
-use zonemq_raft::{Group, Leadership, ProposeError};
+use zonemq_raft::{Group, Leadership, ProposeError, Ticks};
 
 use super::service::LeaderService;
 use crate::leader::request_ids::Session;
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs until the group ends. `service.move_task_started` wakes it when this node has started a task.
-pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
+pub(crate) async fn run(me: u64, ticks: Ticks, service: Arc<LeaderService>) {
     let group = &service.group;
     let mut pauses = interval(PAUSE);
     pauses.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -29,7 +29,7 @@ pub(crate) async fn run(me: u64, service: Arc<LeaderService>) {
     while leadership.wait_for(leads).await.is_ok() {
         if group.read(|state| state.running_move_tasks().next().is_none()) {
             // Whether notified or timed out, the tasks are checked again.
-            let _ = timeout(IDLE_PAUSE, service.move_task_started.notified()).await;
+            let _ = timeout_at(ticks.next(IDLE_PAUSE), service.move_task_started.notified()).await;
             continue;
         }
         match steps(group, &service.session).await {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use zonemq_admin::prediction::names;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole};
 use zonemq_queue::command::Command;
@@ -42,7 +42,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
             Round::Changed => SHORTEST_PAUSE,
             Round::Idle => LONGEST_PAUSE.min(pause * 2),
         };
-        sleep(pause).await;
+        node.router.peers.ticks().sleep(pause).await;
     }
 }
 

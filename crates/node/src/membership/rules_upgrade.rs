@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::cluster::rules::{Build, Cluster, RulesVersion};
@@ -53,7 +52,7 @@ impl RulesUpgrade {
                 pause = SHORTEST_PAUSE;
             }
             last = next;
-            sleep(pause).await;
+            node.router.peers.ticks().sleep(pause).await;
             pause = LONGEST_PAUSE.min(pause * 2);
         }
     }

@@ -72,7 +72,7 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
         } else {
             groups.forget_detour();
         }
-        sleep(DETOUR_PAUSE).await;
+        node.router.peers.ticks().sleep(DETOUR_PAUSE).await;
     }
 }
 

@@ -37,8 +37,9 @@ pub(crate) fn start(
         service.clone(),
         has_led,
     ));
-    tasks.spawn(message_moves::run(me, service.clone()));
-    tasks.spawn(expirations::run(me, service.clone()));
+    let ticks = router.peers.ticks();
+    tasks.spawn(message_moves::run(me, ticks, service.clone()));
+    tasks.spawn(expirations::run(me, ticks, service.clone()));
     tasks.spawn(channel_delivery::run(router.clone(), service.clone()));
     tasks.spawn(busy_queues::run(router.clone(), service.clone()));
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::channels::GroupCommand;
 
@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let lead = || async {
         loop {
-            sleep(PAUSE).await;
+            node.router.peers.ticks().sleep(PAUSE).await;
             check(&node, &service).await;
         }
     };

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::sleep;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::{MemberCommand, Members, NodeRole, Placement};
 use zonemq_queue::command::Command;
@@ -41,7 +40,7 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
                 let _ = node.router.execute(command, None).await;
             }
         }
-        sleep(pause).await;
+        node.router.peers.ticks().sleep(pause).await;
         let is_urgent = members.is_bootstrapping() || node.router.awaits_queue_groups();
         pause = (pause * 2).min(if is_urgent {
             BOOTSTRAP_PAUSE

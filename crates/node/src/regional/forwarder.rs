@@ -24,9 +24,11 @@ use super::link::frame;
 use super::operations::{is_for_queues_or_topics, is_send};
 use super::ranking::Reach;
 use super::repeats::Sessions;
+use super::standby::Standby;
 use super::traffic::{Pending, Traffic};
 use crate::access::authentication::Denied;
 use crate::access::path_permissions::is_own_path;
+use crate::api::emulator_connections::EmulatorConnections;
 use crate::api::forwarding::{Forwarding, ServiceCall, is_for_other_service};
 use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
@@ -42,10 +44,12 @@ pub(super) struct Forwarder {
     pub(super) world: AnyWorld,
     pub(super) port: u16,
     pub(super) nodes: Nodes,
+    pub(super) standby: Arc<Standby>,
     pub(super) sessions: Sessions,
     pub(super) request_bodies: RequestBodies,
     pub(super) traffic: Option<mpsc::Sender<Traffic>>,
     pub(super) other_services: Option<(OtherServices, OriginCheck)>,
+    pub(super) emulator_connections: EmulatorConnections,
 }
 
 impl Forwarder {
@@ -61,6 +65,7 @@ impl Forwarder {
             let forwarding = Forwarding {
                 to,
                 world: &self.world,
+                connections: &self.emulator_connections,
                 origin_check,
                 plain_http: PlainHttp::FromAnywhere,
                 failing: self.nodes.choice.borrow().failing_services.clone(),
@@ -124,6 +129,7 @@ impl Forwarder {
         request: &Request<Bytes>,
         needed: Reach,
     ) -> Result<Response<Content>, String> {
+        let _open = self.standby.end_for_request();
         let is_api = needed == Reach::Majority;
         let mut attempts = is_api.then(|| self.sessions.begin(request)).flatten();
         let mut may_use_link =

@@ -13,5 +13,6 @@ pub(crate) mod probe;
 mod ranking;
 mod repeats;
 pub(crate) mod router;
+mod standby;
 pub(crate) mod traffic;
 mod upstream;

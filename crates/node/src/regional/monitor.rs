@@ -13,11 +13,10 @@ use http_body_util::Full;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_raft::RemoteClock;
-use zonemq_raft::timing::millis;
+use zonemq_raft::{RemoteClock, Ticks};
 use zonemq_world::{Address, AnyWorld, Random, World};
 
 use super::caller::Caller;
@@ -25,6 +24,7 @@ use super::cluster_choice::ClusterChoice;
 use super::link::handshake;
 use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use super::ranking::{Observation, Ranking, Reach};
+use super::standby::Standby;
 use super::upstream::{Probed, Upstream};
 use crate::fault_injection::failing_services::FailingServices;
 use crate::http::client::Connection;
@@ -32,6 +32,8 @@ use crate::http::connection_limit::FREE_CONNECTIONS;
 use crate::tls::certificate::ShownCertificate;
 
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
+/// The pause between the probes of a node that [stands by](Standby).
+const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 /// A node counts as silent if a probe takes longer than this. Together with [`PROBE_PAUSE`] and the grace period of the
 /// ranking, the router abandons a silent node within a second.
 const SILENT_AFTER: Duration = Duration::from_millis(500);
@@ -64,6 +66,8 @@ pub(super) struct Monitor {
     pub(super) first_nodes: Vec<Address>,
     pub(super) keys: Arc<[RouterKey]>,
     pub(super) choice: watch::Sender<Choice>,
+    pub(super) standby: Arc<Standby>,
+    pub(super) ticks: Ticks,
 }
 
 impl Monitor {
@@ -71,7 +75,7 @@ impl Monitor {
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
-        let (mut nodes, started) = (Nodes::new(), Instant::now());
+        let (mut nodes, ticks) = (Nodes::new(), self.ticks);
         let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
         loop {
             let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
@@ -90,8 +94,8 @@ impl Monitor {
                         address.clone(),
                         self.world.random().next_u64(),
                     ));
-                    let probing =
-                        keep_probing(node.clone(), self.keys.clone(), started, observe.clone());
+                    let (keys, standby) = (self.keys.clone(), self.standby.clone());
+                    let probing = keep_probing(node.clone(), keys, standby, ticks, observe.clone());
                     let (linked, keys) = (node.clone(), self.keys.clone());
                     // A task of its own, so that the frames of a busy link do not poll the probe.
                     let linking = async move { linked.keep_link(&keys).await };
@@ -135,6 +139,7 @@ impl Monitor {
                 .unwrap_or_default(),
         };
         let has_started = ranking.len() >= nodes.len();
+        (self.standby).all_but(ranking.undisputed_leader().filter(|_| has_started));
         // Publish the new order before requests are given up below, so that a client which retries at once gets another
         // node.
         let before = self.choice.send_replace(choice);
@@ -151,8 +156,8 @@ impl Monitor {
             let left = ranking.left(address, now);
             node.close_idle(left.is_none() && order.contains(&address));
             if node.set_left(left) && left.is_some() {
-                let problems = ranking.problems();
-                tracing::warn!(node = %address, problems, "left a node that is down or cut off");
+                let problem = ranking.problem_of(address);
+                tracing::warn!(node = %address, problem, "left a node that is down or cut off");
             }
         }
     }
@@ -161,7 +166,8 @@ impl Monitor {
 async fn keep_probing(
     node: Arc<Upstream>,
     keys: Arc<[RouterKey]>,
-    started: Instant,
+    standby: Arc<Standby>,
+    ticks: Ticks,
     observe: mpsc::Sender<(Address, Observation, Probed)>,
 ) {
     let mut connection = None;
@@ -184,9 +190,13 @@ async fn keep_probing(
             Ok((report, probed)) => announce(Observation::Reported(report), probed).await,
             Err(problem) => announce(problem, Probed::default()).await,
         }
-        // The probes of all nodes begin together, so that an idle router is woken less often.
-        let into_pause = millis(started.elapsed()) % millis(PROBE_PAUSE);
-        sleep(PROBE_PAUSE.saturating_sub(Duration::from_millis(into_pause))).await;
+        ticks.sleep(PROBE_PAUSE).await;
+        // The probe is due at the end of the longer pause too.
+        let _ = timeout_at(
+            ticks.next(STANDBY_PAUSE),
+            standby.until_needed(&node.address),
+        )
+        .await;
     }
 }
 

@@ -113,6 +113,15 @@ impl Ranking {
         (now >= known.worse_since? + GRACE).then(|| known.reach())
     }
 
+    /// The best node, if it leads, and all nodes can serve in its term.
+    pub(super) fn undisputed_leader(&self) -> Option<&Address> {
+        let best = *self.order().first()?;
+        let term = self.report_of(best).filter(|it| it.leads)?.term;
+        let follows = |it: &Report| it.reaches_majority && it.can_serve && it.term == term;
+        let mut reports = self.0.values().map(Known::report);
+        reports.all(|it| it.is_some_and(follows)).then_some(best)
+    }
+
     /// The last report of a node, if it responds.
     pub(super) fn report_of(&self, node: &Address) -> Option<&Report> {
         self.0.get(node)?.report()
@@ -129,6 +138,14 @@ impl Ranking {
             .map(|(node, _)| node.clone());
         let reported = report.members.iter().filter_map(|it| it.parse().ok());
         Some(reported.chain(known).collect())
+    }
+
+    /// Why a node has less than the full reach, for the log.
+    pub(super) fn problem_of(&self, node: &Address) -> Option<&str> {
+        Some(match &self.0.get(node)?.latest {
+            Observation::Reported(_) => "it reaches no majority",
+            Observation::Silent(why) | Observation::Refused(why) => why,
+        })
     }
 
     /// Why nodes do not report, for an error message.
@@ -214,6 +231,19 @@ mod tests {
             assert_eq!(ranking.left(&node(2), now + GRACE), Some(reach));
             ranking.note(node(2), Observation::Reported(follower(2)), now + GRACE);
             assert_eq!(ranking.left(&node(2), now + GRACE), None);
+        }
+    }
+
+    #[test]
+    fn a_leader_is_undisputed_only_while_all_nodes_are_well() {
+        let now = Instant::now();
+        assert_eq!(three(now).undisputed_leader(), Some(&node(2)));
+        for observation in [silent(), cut_off(), Observation::Reported(follower(2))] {
+            for port in [1, 2] {
+                let mut ranking = three(now);
+                ranking.note(node(port), observation.clone(), now);
+                assert_eq!(ranking.undisputed_leader(), None);
+            }
         }
     }
 

@@ -11,13 +11,16 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zonemq_keys::{ClusterKey, RouterKey};
+use zonemq_raft::Ticks;
 use zonemq_world::{Address, AnyWorld, Listener, World};
 
 use super::attempt::Nodes;
 use super::forwarder::Forwarder;
 use super::monitor::{Choice, Monitor, fetch_certificate};
 use super::repeats::Sessions;
+use super::standby::Standby;
 use super::traffic::Traffic;
+use crate::api::emulator_connections::EmulatorConnections;
 use crate::body_memory::BodyMemory;
 use crate::config::OtherServices;
 use crate::errors::StartError;
@@ -82,11 +85,14 @@ impl RegionalRouter {
         let listener = LocalhostListener::of(listener, world.network()).await;
         let (publish, choice) = watch::channel(Choice::default());
         let keys: Arc<[_]> = config.keys.iter().map(RouterKey::new).collect();
+        let (standby, ticks) = (Arc::<Standby>::default(), Ticks::start());
         let monitor = Monitor {
             world: world.clone(),
             first_nodes: config.nodes,
             keys: keys.clone(),
             choice: publish,
+            standby: standby.clone(),
+            ticks,
         };
         let mut background = JoinSet::new();
         background.spawn(monitor.run());
@@ -108,6 +114,7 @@ impl RegionalRouter {
             sessions: Sessions::new(world.random(), config.repeats),
             world,
             port: address.port(),
+            standby,
             nodes: Nodes {
                 started: Instant::now(),
                 keys,
@@ -116,6 +123,7 @@ impl RegionalRouter {
             },
             request_bodies: RequestBodies::new(MAX_BODIES_BYTES),
             traffic: config.traffic,
+            emulator_connections: EmulatorConnections::default(),
             other_services: config
                 .other_services
                 .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
@@ -130,6 +138,7 @@ impl RegionalRouter {
             answer,
             limit,
             responses,
+            ticks,
             stopping,
         ));
         Ok(RegionalRouter {

@@ -172,7 +172,7 @@ impl Router {
                 let why =
                     last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
                 format!(
-                    "The leader (n{leader}) could not make the request durable on a majority ({majority} of {voters}) of {nodes} within {seconds} s.{why} The request was not acknowledged, but may still take effect."
+                    "The leader (n{leader}) got no confirmation from a majority ({majority} of {voters}) of {nodes} within {seconds} s.{why} The request was not acknowledged, but may still take effect."
                 )
             }
         };

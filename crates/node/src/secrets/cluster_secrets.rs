@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
 use zonemq_keys::Secret;
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::command::{Command, Outcome};
@@ -65,7 +64,7 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
     let mut pause = SHORTEST_PAUSE;
     let mut reported = None;
     loop {
-        sleep(pause).await;
+        node.router.peers.ticks().sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
         let missing = node.keyring.missing_key(node.config.last_key.as_ref());
         if let Some(missing) = missing.as_ref().filter(|_| missing != reported) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use zonemq_admin::responses::HandOver;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
@@ -36,7 +36,7 @@ struct Term {
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let mut terms: BTreeMap<GroupId, Term> = BTreeMap::new();
     loop {
-        sleep(PAUSE).await;
+        node.router.peers.ticks().sleep(PAUSE).await;
         let mut before = std::mem::take(&mut terms);
         let mut chosen: Vec<(Arc<Group>, Successor)> = Vec::new();
         for replica in node.router.groups.replicas().filter(|_| node.is_on()) {

@@ -73,7 +73,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
                 router.peers.measure_large_round_trip(voter);
             }
         }
-        due = now + if is_wanted { SHORT_PAUSE } else { PAUSE };
+        due = (router.peers.ticks()).next(if is_wanted { SHORT_PAUSE } else { PAUSE });
         sleep_until(due).await;
     }
 }

@@ -32,7 +32,7 @@ struct Buffer {
     limit: Option<usize>,
     /// The number of events that were dropped from the front, and so the position of the first one among all events.
     dropped: usize,
-    /// The time from which events are known: that of the last dropped event, or of the first event if none was dropped.
+    /// The time of the last dropped event.
     since: Option<Millis>,
     reasons: FilterReasons,
 }
@@ -107,7 +107,7 @@ pub(crate) enum Miss {
 pub(crate) struct MessageHistory {
     /// The events of the message, oldest first.
     pub(crate) events: Vec<MessageEvent>,
-    /// The time from which events are known. `None` if nothing was recorded yet.
+    /// The time from which events are known. `None` if no event was dropped.
     pub(crate) since: Option<Millis>,
 }
 
@@ -223,8 +223,8 @@ impl MessageEvents {
         MessageHistory { events, since }
     }
 
-    /// Reads the events in order, without those that are dropped before the search reaches them. Returns the time before
-    /// which none are known.
+    /// Reads the events in order, without those that are dropped before the search reaches them. Returns the time of the
+    /// last dropped event.
     pub(crate) fn for_each(&self, mut read: impl FnMut(&MessageEvent)) -> Option<Millis> {
         let mut next = 0;
         loop {
@@ -263,7 +263,6 @@ impl MessageEvent {
 impl Buffer {
     fn push(&mut self, event: MessageEvent, most: usize) {
         self.make_room(event.at, most);
-        self.since.get_or_insert(event.at);
         self.events.push_back(event);
     }
 
@@ -323,7 +322,7 @@ mod tests {
                 &EventKind::Deleted(KEY)
             ]
         );
-        assert_eq!(history.since, Some(Millis(10)));
+        assert_eq!(history.since, None);
     }
 
     #[test]

@@ -8,7 +8,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use zonemq_admin::diagnosis::Diagnosis;
 
-/// Renewals go on for this long after a request, so that the next scrape or health check need not wait.
+/// Renewals go on for this long after a request, so that the next scrape or health check need not wait for a
+/// silent node.
 const WANTED_FOR: Duration = Duration::from_mins(1);
 /// How long a diagnosis is valid: the pause between two renewals, plus the timeout for a silent node, with some margin.
 const MAX_AGE: Duration = Duration::from_millis(2_500);
@@ -34,6 +35,11 @@ impl LatestDiagnosis {
         let is_wanted = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < WANTED_FOR);
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.requested.subscribe().wait_for(is_wanted).await;
+    }
+
+    /// Ends the renewals until the next request.
+    pub(crate) fn end_renewals(&self) {
+        self.requested.send_replace(None);
     }
 
     pub(crate) fn set(&self, diagnosis: Diagnosis) {

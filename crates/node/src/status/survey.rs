@@ -41,11 +41,16 @@ pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
     statuses
 }
 
-/// Renews the latest diagnosis while somebody keeps asking for it. Runs until the node stops.
+/// Renews the latest diagnosis for each caller, and in advance while a node is silent. Runs until the node stops.
 pub(crate) async fn run(node: Arc<StatusContext>) {
     loop {
         node.diagnosis.until_wanted().await;
-        node.diagnosis.set(diagnose(&ask_all(&node).await));
+        let statuses = ask_all(&node).await;
+        // While all nodes respond, a survey is quick, and the next caller can wait for its own.
+        if statuses.len() > node.router.peers.nodes().len() {
+            node.diagnosis.end_renewals();
+        }
+        node.diagnosis.set(diagnose(&statuses));
         sleep(PAUSE).await;
     }
 }

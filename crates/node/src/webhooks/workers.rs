@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::timeout;
+use tokio::time::timeout_at;
 use zonemq_queue::ids::{SubscriptionId, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::Subscriber;
@@ -41,7 +41,8 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
         while led_groups(&node).next().is_some() {
             update_workers(&node, &hosts, &mut workers, &mut tasks);
             hosts.clean_up();
-            if let Ok(false) = timeout(PAUSE, any_change(&mut leadership, &mut news)).await {
+            let next = node.router.peers.ticks().next(PAUSE);
+            if let Ok(false) = timeout_at(next, any_change(&mut leadership, &mut news)).await {
                 return;
             }
             // Remove the workers that have finished.

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_wal::GroupId;
 
 use crate::codec;
+use crate::ticks::Ticks;
 use crate::timing::{HEARTBEAT_INTERVAL, millis};
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
@@ -40,14 +41,14 @@ pub(crate) struct Delegation {
 /// The heartbeats of one node. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeHeartbeats {
-    started: Instant,
+    ticks: Ticks,
     delegations: watch::Sender<BTreeMap<GroupId, Delegation>>,
 }
 
 impl NodeHeartbeats {
     pub(crate) fn new() -> NodeHeartbeats {
         NodeHeartbeats {
-            started: Instant::now(),
+            ticks: Ticks::start(),
             delegations: watch::Sender::default(),
         }
     }
@@ -57,8 +58,7 @@ impl NodeHeartbeats {
     pub(crate) fn next(&self, beats: u64) -> Instant {
         debug_assert!(beats > 0, "an interval has at least one heartbeat");
         let interval = beats * millis(HEARTBEAT_INTERVAL.get());
-        let passed = millis(self.started.elapsed()) / interval;
-        self.started + Duration::from_millis((passed + 1) * interval)
+        self.ticks.next(Duration::from_millis(interval))
     }
 
     /// Sends heartbeats on behalf of a group, or stops doing so.

@@ -14,13 +14,14 @@ use bytes::Buf;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{SetOnce, mpsc, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, timeout};
 use zonemq_world::{Address, Network};
 
 use crate::coalescing::{Added, coalesce};
 use crate::disk_times::DiskTimes;
 use crate::lease::RemoteClock;
 use crate::log_throttle::LogThrottle;
+use crate::ticks::Ticks;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
@@ -28,6 +29,7 @@ use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service, 
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
 use crate::transport::leases::FIRST_READING;
 use crate::transport::link_security::{PeerStream, explained};
+use crate::transport::peer::PeerAddresses;
 use crate::transport::pending_rpcs::PendingRpcs;
 use crate::transport::round_trips::RoundTrips;
 use crate::transport::write_buffer::WriteBuffer;
@@ -82,6 +84,7 @@ pub(crate) struct Connector<N> {
     pub(crate) reach: Arc<Reachability>,
     /// Receives what the peer reports about this node.
     pub(crate) peer_report: watch::Sender<PeerReport>,
+    pub(crate) ticks: Ticks,
 }
 
 /// Whether the peer can be reached. Changes are logged for one connection to each peer only.
@@ -341,8 +344,7 @@ impl<N: Network> Connector<N> {
         } else {
             first.write_to(&mut outgoing);
         }
-        let mut pings = interval(PING_INTERVAL);
-        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut pings = self.ticks.every(PING_INTERVAL);
         loop {
             // Everything else that waits is sent in the same write.
             self.add_waiting(waiting, &mut outgoing);
@@ -370,7 +372,8 @@ impl<N: Network> Connector<N> {
                         self.reach.refresh_clock(&mut outgoing);
                     }
                     // Cancelled RPCs get no reply, so only a ping shows whether the peer is alive.
-                    if silence.is_zero() && self.pending.locked().is_empty() {
+                    let is_known_alive = self.reach.has_answered_within(PING_INTERVAL / 2);
+                    if is_known_alive || (silence.is_zero() && self.pending.locked().is_empty()) {
                         continue;
                     }
                     Frame { rpc_id: 0, content: FrameContent::Ping }.write_to(&mut outgoing);
@@ -444,24 +447,6 @@ async fn write_out(
     }
     // With TLS, data may still be buffered after a write.
     timeout(SILENCE_LIMIT, writer.flush()).await?
-}
-
-/// The known addresses of a peer.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PeerAddresses {
-    /// The addresses from the configuration and the replicated state, the most likely one first.
-    pub(crate) known: Vec<Address>,
-    /// The address that the peer itself has announced. It finds a node that has moved before the replicated state has
-    /// its new address.
-    pub(crate) heard: Option<Address>,
-}
-
-impl PeerAddresses {
-    pub(crate) fn addresses(&self) -> impl Iterator<Item = &Address> {
-        let heard = self.heard.iter();
-        let new = heard.filter(|heard| !self.known.contains(heard));
-        self.known.iter().chain(new)
-    }
 }
 
 #[cfg(test)]

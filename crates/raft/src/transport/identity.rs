@@ -5,6 +5,7 @@ use zonemq_wal::GroupId;
 use zonemq_world::Address;
 
 use crate::disk_times::DiskTimes;
+use crate::ticks::Ticks;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::link_security::{LinkKey, LinkKeyError, LinkSecurity};
 
@@ -29,6 +30,7 @@ pub struct NodeIdentity {
     pub(crate) security: LinkSecurity,
     /// Records what this node does.
     pub(crate) recorder: Recorder,
+    pub(crate) ticks: Ticks,
 }
 
 impl NodeIdentity {
@@ -55,6 +57,7 @@ impl NodeIdentity {
             disk_times: DiskTimes::default(),
             security,
             recorder: Recorder::default(),
+            ticks: Ticks::start(),
         })
     }
 

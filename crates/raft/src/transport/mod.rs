@@ -15,6 +15,7 @@ pub(crate) mod identity;
 pub(crate) mod leases;
 pub(crate) mod link_security;
 pub mod message_trace;
+pub(crate) mod peer;
 pub(crate) mod peers;
 pub(crate) mod pending_rpcs;
 pub(crate) mod recent_times;

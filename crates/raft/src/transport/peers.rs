@@ -19,14 +19,15 @@ use zonemq_world::{Address, Random, World};
 
 use crate::codec;
 use crate::members::{GroupMembers, time_to_majority};
+use crate::ticks::Ticks;
 use crate::transport::cluster_id;
-use crate::transport::connection::PeerAddresses;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};
 use crate::transport::frame::{FrameContent, Service, TrafficClass};
 use crate::transport::handshake::Greeting;
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
+use crate::transport::peer::{Pause, PeerAddresses};
 use crate::transport::recent_times::RecentTimes;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
@@ -63,16 +64,6 @@ struct Peer {
     clients: BTreeMap<TrafficClass, Arc<RpcClient>>,
     /// The groups whose replication to this node is paused, with the reason.
     paused: watch::Sender<BTreeMap<GroupId, Pause>>,
-}
-
-/// Why a follower gets heartbeats, but no entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pause {
-    /// The follower's disk is full. Its free space is kept for votes, and for a small snapshot that tells it what was
-    /// deleted.
-    FullDisk,
-    /// The state does not fit into the follower's memory, so it gets no snapshot either.
-    SmallMemory,
 }
 
 impl Peer {
@@ -118,6 +109,11 @@ impl Peers {
             runs_at: Arc::new(runs_at),
             peer_report,
         }
+    }
+
+    /// The ticks of this node's periodic tasks, on which its connections ping too.
+    pub fn ticks(&self) -> Ticks {
+        self.me.ticks
     }
 
     /// Adds a member, or updates its addresses, the most likely one first. Connections are opened when they are needed.

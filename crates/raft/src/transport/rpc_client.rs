@@ -11,7 +11,7 @@ use zonemq_wal::GroupId;
 use zonemq_world::Network;
 
 use crate::lease::Lease;
-use crate::transport::connection::{Connector, PeerAddresses, Reachability};
+use crate::transport::connection::{Connector, Reachability};
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
 use crate::transport::frame::{Frame, FrameContent, Service, TrafficClass};
@@ -20,6 +20,7 @@ use crate::transport::identity::NodeIdentity;
 use crate::transport::leases::{RenewalReply, RenewalRequest};
 use crate::transport::link_security::LinkKeyError;
 use crate::transport::message_trace;
+use crate::transport::peer::PeerAddresses;
 use crate::transport::pending_rpcs::{PendingRpcs, ReplySink};
 use crate::types::NodeId;
 
@@ -83,6 +84,7 @@ impl RpcClient {
             pending: pending.clone(),
             reach: reach.clone(),
             peer_report,
+            ticks: me.ticks,
         };
         tokio::spawn(connection.run(waiting));
         Ok(RpcClient {

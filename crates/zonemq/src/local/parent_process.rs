@@ -9,10 +9,8 @@ use tracing::error;
 
 use crate::files::lock;
 
-/// How often a process checks whether its lock file still exists.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How often a process checks whether its parent's lock has another holder.
-const HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a process checks whether its lock file still exists, and whether its parent's lock has another holder.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Resolves when the process that now holds the lock of this file has ended; never if there is no file.
 pub(crate) fn parent_ended(stop_with: Option<PathBuf>) -> impl Future<Output = ()> {
@@ -25,7 +23,7 @@ pub(crate) fn parent_ended(stop_with: Option<PathBuf>) -> impl Future<Output = (
         // The next `up` can take the lock before the waiting thread has seen it free.
         let replaced = async {
             while holder(&path).is_none_or(|it| Some(it) == parent) {
-                tokio::time::sleep(HOLDER_POLL_INTERVAL).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
         let file = path.clone();

@@ -1,5 +1,6 @@
 //! `zonemq node`: runs a node until it receives a stop signal, or its disk fails.
 
+mod allocator;
 pub(crate) mod args;
 mod certificate_expiry;
 mod certificate_files;
@@ -174,6 +175,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         () = stop_requested(&node, &mut stop, args.shutdown_delay) => "signal",
         () = &mut parent_ended => "the parent process ended",
         never = peer_keys::note_fingerprint(&node, &args.data) => match never {},
+        never = allocator::return_free_memory() => match never {},
     };
     info!(reason, "stopping");
     tokio::select! {

@@ -19,8 +19,9 @@ use crate::body_memory::BodyMemory;
 use crate::regional::caller::Caller;
 use crate::regional::leases::RouterGrant;
 
-/// A link without calls is pinged after this many probes, so that the node and firewalls keep it open.
-const IDLE_PROBES: u32 = 50;
+/// A link without calls is pinged after this many probes, so that the node and firewalls keep it open. For a node
+/// that stands by, they take half of its idle timeout.
+const IDLE_PROBES: u32 = 30;
 /// A link is broken if it stays silent during this many pings. Each follows a probe that the node has answered on another
 /// connection, so a paused node keeps its link.
 const MAX_UNANSWERED_PINGS: u32 = 20;

@@ -1,0 +1,69 @@
+//! Lets an idle router probe only its best node at the full rate.
+//!
+//! Probes are a third of the work of an idle cluster. The next request would go to the best node, so only a failure of
+//! that node must be noticed at once. The other nodes stand by, until that failure or a request ends their pause.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use zonemq_world::Address;
+
+/// The only node that needs frequent probes, or `None` if all do.
+#[derive(Debug, Default)]
+pub(super) struct Standby {
+    only: watch::Sender<Option<Address>>,
+    /// Each open request holds a clone.
+    requests: Arc<()>,
+}
+
+impl Standby {
+    /// Lets all nodes but `best` stand by, unless a request is open. With `None`, no node stands by.
+    pub(super) fn all_but(&self, best: Option<&Address>) {
+        let best = best.filter(|_| Arc::strong_count(&self.requests) == 1);
+        self.only.send_if_modified(|only| {
+            let is_news = only.as_ref() != best;
+            if is_news {
+                *only = best.cloned();
+            }
+            is_news
+        });
+    }
+
+    /// Ends the standby until the result is dropped. An open request needs probes of its node to keep its lease, and probes
+    /// of the others to know where it can go instead.
+    pub(super) fn end_for_request(&self) -> impl Drop + use<> {
+        let open = self.requests.clone();
+        self.all_but(None);
+        open
+    }
+
+    /// Resolves when the node does not stand by.
+    pub(super) async fn until_needed(&self, node: &Address) {
+        let is_needed = |only: &Option<Address>| only.as_ref().is_none_or(|it| it == node);
+        // The wait cannot fail, because `self` owns the sender.
+        let _ = self.only.subscribe().wait_for(is_needed).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn nodes_stand_by_only_while_no_request_is_open() {
+        let [best, other] = ["n:1", "n:2"].map(|it| it.parse::<Address>().unwrap());
+        let standby = Standby::default();
+        let needed = || [&best, &other].map(|it| standby.until_needed(it).now_or_never().is_some());
+        standby.all_but(Some(&best));
+        assert_eq!(needed(), [true, false]);
+        let request = standby.end_for_request();
+        assert_eq!(needed(), [true, true]);
+        standby.all_but(Some(&best));
+        assert_eq!(needed(), [true, true]);
+        drop(request);
+        standby.all_but(Some(&best));
+        assert_eq!(needed(), [true, false]);
+    }
+}
