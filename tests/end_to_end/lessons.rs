@@ -24,14 +24,14 @@ async fn every_tutorial_lesson_runs_and_leaves_no_queues_or_faults() {
     let (on_raft, _) = listed.split_once("Part 2: Queues\n").expect("a heading");
     // Expected output of each lesson, in addition to its own checks.
     let seen = [
-        ("quorum", "did not acknowledge \"cheese\""),
+        ("quorum", "did not acknowledge “cheese”"),
         ("leader-loss", "is the leader in term"),
-        ("minority", "did not acknowledge \"hat\""),
-        ("election", "received \"key\""),
+        ("minority", "did not acknowledge “hat”"),
+        ("election", "received “key”"),
         ("visibility", "its receive count is 3"),
         ("duplicate", "its receive count is 2"),
-        ("fifo", "received \"second\", \"third\""),
-        ("lost-response", "received \"pay 10\", \"pay 10\""),
+        ("fifo", "received “second”, “third”"),
+        ("lost-response", "received “pay 10”, “pay 10”"),
         ("replacement", "has no vote any more; n1, "),
     ];
     for (lesson, seen) in seen {

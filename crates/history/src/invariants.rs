@@ -17,6 +17,8 @@ mod time;
 mod turns;
 mod visibility;
 
+use std::collections::BTreeSet;
+
 use crate::messages::Messages;
 use crate::verdict::{Invariant, Violation};
 
@@ -51,7 +53,10 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
         for check in checks {
             let mut report = Report::default();
             check(messages, &mut report);
-            violations.append(&mut report.violations);
+            for (mut violation, bodies) in report.violations {
+                violation.calls = calls_with(messages, &bodies, violation.at);
+                violations.push(violation);
+            }
         }
     };
     run(&always);
@@ -68,20 +73,36 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
     violations
 }
 
-/// The violations found by one file.
+/// The numbers of the calls that have sent or delivered these messages, and had begun by this time.
+fn calls_with(messages: &Messages<'_>, bodies: &[String], until: u64) -> Vec<u64> {
+    let named = bodies
+        .iter()
+        .filter_map(|body| messages.by_body.get(body.as_str()));
+    let calls = named.flat_map(|message| {
+        let sends = message.sends.iter().map(|send| send.call);
+        sends.chain(message.deliveries.iter().map(|delivered| delivered.call))
+    });
+    let begun = calls.filter(|call| call.invoked_at <= until);
+    Vec::from_iter(begun.map(|call| call.number).collect::<BTreeSet<u64>>())
+}
+
+/// The violations found by one file, each with the bodies of the messages in its story.
 #[derive(Default)]
 pub(crate) struct Report {
-    violations: Vec<Violation>,
+    violations: Vec<(Violation, Vec<String>)>,
 }
 
 impl Report {
-    fn add(&mut self, invariant: Invariant, at: u64, story: String) {
+    fn add(&mut self, invariant: Invariant, at: u64, bodies: &[&str], story: String) {
         if self.violations.len() < MAX_VIOLATIONS {
-            self.violations.push(Violation {
+            let violation = Violation {
                 invariant,
                 story,
                 at,
-            });
+                calls: Vec::new(),
+            };
+            let bodies = bodies.iter().map(ToString::to_string).collect();
+            self.violations.push((violation, bodies));
         }
     }
 }

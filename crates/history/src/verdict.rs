@@ -91,6 +91,8 @@ pub struct Violation {
     pub story: String,
     /// The time at which it was certain, in microseconds.
     pub at: u64,
+    /// The numbers of the calls that have sent or delivered the messages in the story.
+    pub calls: Vec<u64>,
 }
 
 impl fmt::Display for Violation {

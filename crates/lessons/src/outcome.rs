@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::recorded::micros;
-use crate::{Action, Check, EntryNode, Message};
+use crate::{Action, Check, Column, EntryNode, Lesson, Message, Picture};
 
 /// What is known before and after a step.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +22,10 @@ pub struct Notes {
     pub leaving: Option<u64>,
     /// What the client has seen.
     pub client: ClientNotes,
+    /// The lesson's picture, whose name for the receiver the results use.
+    picture: Picture,
+    /// Whether the results leave out terms, because the lesson does not show them.
+    hides_terms: bool,
 }
 
 /// What the client of a lesson has seen.
@@ -170,7 +174,7 @@ fn seconds(time: Duration) -> String {
 }
 
 fn listed(received: &[Received]) -> String {
-    let bodies: Vec<String> = received.iter().map(|it| format!("{:?}", it.body)).collect();
+    let bodies: Vec<String> = received.iter().map(|it| format!("“{}”", it.body)).collect();
     match bodies.as_slice() {
         [] => "nothing".to_owned(),
         some => some.join(", "),
@@ -185,13 +189,6 @@ fn named(ids: impl Iterator<Item = u64>) -> String {
 fn leader(nodes: &[NodeView]) -> Option<&NodeView> {
     let leaders = nodes.iter().filter(|node| node.role == "leader");
     leaders.max_by_key(|node| node.term)
-}
-
-fn leads(nodes: &[NodeView]) -> String {
-    match leader(nodes) {
-        Some(leader) => format!("n{} is the leader in term {}", leader.id, leader.term),
-        None => "there is no leader".to_owned(),
-    }
 }
 
 /// Whether all nodes follow one leader, and have applied its committed entries.
@@ -209,6 +206,29 @@ fn committed(nodes: &[NodeView]) -> u64 {
 }
 
 impl Notes {
+    /// The notes before the first step of a lesson.
+    pub fn of(lesson: &Lesson) -> Notes {
+        Notes {
+            picture: lesson.picture,
+            hides_terms: !lesson.shows.contains(&Column::Term),
+            ..Notes::default()
+        }
+    }
+
+    fn in_term(&self, term: u64) -> String {
+        if self.hides_terms {
+            return String::new();
+        }
+        format!(" in term {term}")
+    }
+
+    fn leads(&self, nodes: &[NodeView]) -> String {
+        match leader(nodes) {
+            Some(leader) => format!("n{} is the leader{}", leader.id, self.in_term(leader.term)),
+            None => "there is no leader".to_owned(),
+        }
+    }
+
     /// Records the leader and the log before a fault.
     pub fn note_leader(&mut self, nodes: &[NodeView]) {
         if let Some(leader) = leader(nodes) {
@@ -232,10 +252,12 @@ impl Notes {
             Action::Receive(_) => Check::ReceivedAtLeast { bodies: Vec::new() },
             Action::Delete { .. } => Check::Done,
             _ => {
+                // One node has nobody to lead.
+                let leads = if nodes.len() == 1 { "runs" } else { "leads" };
                 let leaders = nodes
                     .iter()
                     .filter(|node| node.role == "leader")
-                    .map(|node| format!("n{} leads in term {}", node.id, node.term));
+                    .map(|node| format!("n{} {leads}{}", node.id, self.in_term(node.term)));
                 let leaders: Vec<String> = leaders.collect();
                 return if leaders.is_empty() {
                     "there is no leader.".to_owned()
@@ -244,21 +266,23 @@ impl Notes {
                 };
             }
         };
-        self.client.evaluate(&check).unwrap_or_else(|seen| seen)
+        self.client
+            .evaluate(&check, self.picture)
+            .unwrap_or_else(|seen| seen)
     }
 
     /// Checks a result.
     pub fn evaluate(&self, check: &Check, nodes: &[NodeView]) -> Outcome {
         match check {
-            Check::Converged => converged(nodes, self.committed),
+            Check::Converged => self.converged(nodes),
             Check::Done => Outcome::Seen(format!("done in {}.", seconds(self.client.took))),
             Check::Joined => joined(nodes),
             Check::Replaced => self.replaced(nodes),
             Check::Acknowledged => self.acknowledged(nodes),
             Check::NewLeader => self.another_leads(nodes),
             Check::NoLeader => match leader(nodes) {
-                None => Outcome::Seen(format!("{}.", leads(nodes))),
-                Some(_) => Outcome::Missed(format!("{}.", leads(nodes))),
+                None => Outcome::Seen(format!("{}.", self.leads(nodes))),
+                Some(_) => Outcome::Missed(format!("{}.", self.leads(nodes))),
             },
             Check::UpToDateLeader => match (self.another_leads(nodes), leader(nodes)) {
                 (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => {
@@ -266,7 +290,7 @@ impl Notes {
                 }
                 (outcome, _) => outcome,
             },
-            _ => match self.client.evaluate(check) {
+            _ => match self.client.evaluate(check, self.picture) {
                 Ok(seen) => Outcome::Seen(seen),
                 Err(seen) => Outcome::Missed(seen),
             },
@@ -284,51 +308,45 @@ impl Notes {
     }
 
     fn acknowledged(&self, nodes: &[NodeView]) -> Outcome {
-        let sent = match self.client.evaluate(&Check::Acknowledged) {
+        let sent = match self.client.evaluate_last_send(true) {
             Ok(sent) => sent,
             Err(missed) => return Outcome::Missed(missed),
         };
         // Followers learn of the commit with the next message of their leader.
-        let (before, now) = (self.committed, committed(nodes));
-        if now > before {
-            return Outcome::Seen(format!(
-                "{sent} The log was committed up to entry {before} before, and now up to entry {now}."
-            ));
+        if committed(nodes) > self.committed {
+            return Outcome::Seen(sent);
         }
         Outcome::NotYet("it was acknowledged, but the log has not grown.".to_owned())
     }
 
     fn another_leads(&self, nodes: &[NodeView]) -> Outcome {
         let (former, term) = (self.former, self.former_term);
-        let before = format!("n{former} was the leader in term {term}");
+        let before = format!("n{former} was the leader{}", self.in_term(term));
         let has_new_leader = leader(nodes).is_some_and(|new| new.id != former && new.term > term);
         if !has_new_leader {
-            let now = leads(nodes);
+            let now = self.leads(nodes);
             return Outcome::NotYet(format!("{before}, and there is no other one: {now}."));
         }
         let itself = match nodes.iter().find(|node| node.id == former) {
             Some(node) if !node.role.is_empty() => format!(
-                "; n{former} reports that it is a {} in term {}",
-                node.role, node.term
+                "; n{former} reports that it is a {}{}",
+                node.role,
+                self.in_term(node.term)
             ),
             Some(_) => format!("; n{former} does not respond"),
             None => String::new(),
         };
-        Outcome::Seen(format!("{before}; now {}{itself}.", leads(nodes)))
+        Outcome::Seen(format!("{before}; now {}{itself}.", self.leads(nodes)))
     }
-}
 
-/// A new leader needs a moment until it knows what was committed `before`.
-fn converged(nodes: &[NodeView], before: u64) -> Outcome {
-    let now = leads(nodes);
-    if !have_converged(nodes) || committed(nodes) < before {
-        return Outcome::NotYet(format!("{now}, but not all nodes follow."));
+    /// A new leader needs a moment until it knows what was committed before the step.
+    fn converged(&self, nodes: &[NodeView]) -> Outcome {
+        let now = self.leads(nodes);
+        if !have_converged(nodes) || committed(nodes) < self.committed {
+            return Outcome::NotYet(format!("{now}, but not all nodes follow."));
+        }
+        Outcome::Seen(format!("{now}; all {} nodes have caught up.", nodes.len()))
     }
-    Outcome::Seen(format!(
-        "{now}; all {} nodes are in this term, and have the log up to entry {}.",
-        nodes.len(),
-        committed(nodes)
-    ))
 }
 
 fn joined(nodes: &[NodeView]) -> Outcome {
@@ -351,11 +369,16 @@ impl ClientNotes {
     }
 
     /// Checks a result that does not depend on the nodes. Describes what was seen in both cases.
-    fn evaluate(&self, check: &Check) -> Result<String, String> {
+    fn evaluate(&self, check: &Check, picture: Picture) -> Result<String, String> {
         let result =
             |is_expected: bool, seen: String| if is_expected { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
-        let description = format!("received {}.", listed(received));
+        let client = if picture == Picture::Queue {
+            "a worker"
+        } else {
+            "the client"
+        };
+        let description = format!("{client} received {}.", listed(received));
         let has = |body: &String| received.iter().any(|it| it.body == *body);
         match check {
             Check::Acknowledged => self.evaluate_last_send(true),
@@ -387,7 +410,7 @@ impl ClientNotes {
             ),
             Check::Redelivered { body, times } => match received {
                 [one] if one.body == *body && one.times == *times => Ok(format!(
-                    "received {body:?} after {}; its receive count is {times}.",
+                    "{client} received “{body}” after {}; its receive count is {times}.",
                     seconds(self.took)
                 )),
                 _ => Err(description),
@@ -403,14 +426,14 @@ impl ClientNotes {
         let Sent { body, through, .. } = sent;
         let took = seconds(sent.ended.saturating_sub(sent.began));
         let (is_acknowledged, description) = match &sent.answer {
-            Answer::Acknowledged => (true, format!("n{through} acknowledged {body:?} in {took}.")),
+            Answer::Acknowledged => (true, format!("n{through} acknowledged “{body}” in {took}.")),
             Answer::Unknown => (
                 false,
-                format!("n{through} did not acknowledge {body:?} within {took}."),
+                format!("n{through} did not acknowledge “{body}” within {took}."),
             ),
-            Answer::Waiting => return Err(format!("{body:?} waits for an answer of n{through}.")),
+            Answer::Waiting => return Err(format!("“{body}” waits for an answer of n{through}.")),
             // A rejected sender knows that the message was not stored. That is another lesson.
-            Answer::Refused(why) => return Err(format!("{body:?} was rejected: {why}")),
+            Answer::Refused(why) => return Err(format!("“{body}” was rejected: {why}")),
         };
         if is_acknowledged == expects_acknowledgement {
             Ok(description)
@@ -464,10 +487,10 @@ mod tests {
             began: Duration::from_secs(3),
             ended: Duration::from_secs(5),
         });
-        let seen = "n1 did not acknowledge \"hat\" within 2.00 s.";
-        let expected = client.evaluate(&Check::NotAcknowledged);
+        let seen = "n1 did not acknowledge “hat” within 2.00 s.";
+        let expected = client.evaluate(&Check::NotAcknowledged, Picture::default());
         assert_eq!(expected, Ok(seen.to_owned()));
-        let missed = client.evaluate(&Check::Acknowledged);
+        let missed = client.evaluate(&Check::Acknowledged, Picture::default());
         assert_eq!(missed, Err(seen.to_owned()));
     }
 }

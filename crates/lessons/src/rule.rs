@@ -70,7 +70,7 @@ impl Rule {
             Rule::VaryTimeouts => "Use different election timeouts",
             Rule::ConfirmLeadership => "Confirm leadership before a read",
             Rule::SendSnapshots => "Send a snapshot for discarded entries",
-            Rule::PreVote => "Hold a pre-vote, and respect the lease",
+            Rule::PreVote => "Use the pre-vote and the lease",
             Rule::CheckLogEnd => "Check the end of the log at a start",
         }
     }

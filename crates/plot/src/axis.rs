@@ -31,6 +31,16 @@ impl Axis {
         Axis::labelled(ticks.map(|tick| (tick, short(tick))).chain(never).collect())
     }
 
+    /// A linear axis for the values of a setting. If they are whole numbers, so are its labels: there are no 2.5 zones.
+    pub fn of_setting(values: &[f64]) -> Axis {
+        let mut axis = Axis::linear(values.iter().copied());
+        let is_whole = |value: &f64| (value - value.round()).abs() < 1e-9;
+        if values.iter().all(is_whole) {
+            axis.ticks.retain(|(tick, _)| is_whole(tick));
+        }
+        axis
+    }
+
     /// A logarithmic axis that covers these values with whole powers of ten.
     pub fn logarithmic(values: impl IntoIterator<Item = f64>) -> Axis {
         let (least, most) = range(values.into_iter().map(exponent));
@@ -127,6 +137,13 @@ mod tests {
         assert_eq!(ticks(0.0), ticks(1.0));
         assert_eq!(ticks(2_400_000.0), "0 500k 1M 1.5M 2M 2.5M");
         assert_eq!(ticks(-1_900.0), "-2k -1.5k -1k -500 0");
+    }
+
+    #[test]
+    fn setting_has_fractions_on_its_axis_only_if_its_values_do() {
+        let ticks = |values| labels(&Axis::of_setting(values)).join(" ");
+        assert_eq!(ticks(&[2.0, 3.0]), "0 1 2 3");
+        assert_eq!(ticks(&[1.5, 3.0]), "0 0.5 1 1.5 2 2.5 3");
     }
 
     #[test]

@@ -12,7 +12,8 @@ function availabilityOf(zone) {
   for (const moment of acknowledged) buckets[Math.min(Math.floor(moment / BUCKET), buckets.length - 1)] += 1;
   const gap = run.measurements.gaps[zone];
   if (gap === undefined) return null;
-  return { zone, buckets, gap, sends: sends.length, acknowledged: acknowledged.length };
+  const isLast = acknowledged.every((moment) => moment < (gap.from + gap.to) / 2);
+  return { zone, buckets, gap, isLast, sends: sends.length, acknowledged: acknowledged.length };
 }
 
 function availability() {
@@ -52,6 +53,7 @@ function availabilityChart(zone, most) {
       element("strong", { class: "gap" }, duration(gap.to - gap.from)),
       ", from ",
       momentButton(gap.from, () => view.jump(gap.from, gap.to)),
+      zone.isLast ? ". No send was acknowledged again." : "",
     ),
     canvas,
   );

@@ -43,30 +43,10 @@ const roleBands = run.nodes.map((_, node) => {
 const progressOf = run.nodes.map((_, node) => run.progress.filter((sample) => sample.node === node));
 const longestLog = run.progress.reduce((most, sample) => Math.max(most, sample.last), 1);
 
-// A story names messages by their bodies, as c4-36. Its calls are those that name the same, and began
-// before it was certain; a word that more calls have than this is no message's.
-const MOST_CALLS_OF_A_WORD = 8;
-
-const wordsOf = (text) => text.split(/[\s,;:()]+/).filter((word) => /[a-z].*\d/i.test(word));
-
-const storyWords = new Set(violations.flatMap((violation) => wordsOf(violation.story)));
-const callsByWord = new Map();
-for (const call of violations.length === 0 ? [] : run.calls) {
-  for (const word of new Set(wordsOf(`${call.words} ${call.told}`))) {
-    if (!storyWords.has(word)) continue;
-    if (!callsByWord.has(word)) callsByWord.set(word, []);
-    callsByWord.get(word).push(call);
-  }
-}
-
 const callsOfViolation = new Map(
   violations.map((violation) => {
-    const named = wordsOf(violation.story)
-      .map((word) => callsByWord.get(word) ?? [])
-      .filter((calls) => calls.length <= MOST_CALLS_OF_A_WORD)
-      .flat()
-      .filter((call) => violation.at === null || call.from <= violation.at);
-    return [violation, [...new Set(named)].sort((a, b) => a.from - b.from)];
+    const numbers = new Set(violation.calls);
+    return [violation, run.calls.filter(({ number }) => numbers.has(number))];
   }),
 );
 

@@ -201,6 +201,9 @@ pub struct Violation {
     pub story: String,
     /// The time at which it was certain, if known.
     pub at: Option<u64>,
+    /// The numbers of the calls that have sent or delivered the messages in the story.
+    #[serde(default)]
+    pub calls: Vec<u64>,
 }
 
 /// A fault.

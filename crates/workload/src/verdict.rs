@@ -13,6 +13,7 @@ pub fn verdict(judged: Judged, mut violations: Vec<Violation>) -> (Verdict, Stri
                 promise: broken.invariant.as_str().to_owned(),
                 story: broken.story,
                 at: Some(broken.at),
+                calls: broken.calls,
             }));
             (counts.to_string(), counts.lost)
         }

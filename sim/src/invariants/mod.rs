@@ -32,6 +32,8 @@ pub(crate) struct Invariants {
     /// New leaders since the last check, with their groups and terms.
     pub(crate) elected: Vec<(GroupId, u64, HostIndex)>,
     pub(crate) violations: Vec<Violation>,
+    /// The entries from before a lesson, which neither its picture nor the evidence of a violation counts.
+    pub(crate) hidden_entries: u64,
 }
 
 /// What was seen of one group.
@@ -153,11 +155,23 @@ impl Invariants {
                 group.id(),
                 Broken::DurableEntries,
                 &format!(
-                    "{name} has confirmed entry {durable}, \
-                 but starts again with a log that ends at entry {}",
-                    status.last_log_index
+                    "{name} has confirmed entry {}, but starts again with {}",
+                    self.number(durable),
+                    self.describe_log(status)
                 ),
             );
+        }
+    }
+
+    /// The number of an entry in sentences; 0 for a hidden one.
+    pub(crate) fn number(&self, index: u64) -> u64 {
+        index.saturating_sub(self.hidden_entries)
+    }
+
+    fn describe_log(&self, status: GroupStatus) -> String {
+        match self.number(status.last_log_index) {
+            0 => "an empty log".to_owned(),
+            last => format!("a log that ends at entry {last}"),
         }
     }
 
@@ -208,9 +222,7 @@ impl Invariants {
         };
         // Logs that agree on one entry agree on all earlier ones. A purged entry was applied, which `check_log` covers.
         let instead = match replica.term_at(entry) {
-            _ if entry > status.last_log_index => {
-                format!("a log that ends at entry {}", status.last_log_index)
-            }
+            _ if entry > status.last_log_index => self.describe_log(status),
             Some(other) if other != its_term => format!("one of term {other} in its place"),
             _ => return,
         };
@@ -218,7 +230,8 @@ impl Invariants {
             group,
             Broken::LeaderCompleteness,
             &format!(
-                "entry {entry} of term {its_term} is committed, but {name} leads in term {term} with {instead}"
+                "entry {} of term {its_term} is committed, but {name} leads in term {term} with {instead}",
+                self.number(entry)
             ),
         );
     }
@@ -333,7 +346,8 @@ impl Invariants {
                 group,
                 Broken::LogMatching,
                 &format!(
-                    "entry {applied} is of term {known} at {one} and of term {term} at {other}"
+                    "entry {} is of term {known} at {one} and of term {term} at {other}",
+                    self.number(applied)
                 ),
             );
         }
@@ -362,7 +376,10 @@ impl Invariants {
                 self.report_of(
                     group.id(),
                     Broken::StateMachineSafety,
-                    &format!("{one} and {other} have applied entry {applied} and differ"),
+                    &format!(
+                        "{one} and {other} have applied entry {} and differ",
+                        self.number(applied)
+                    ),
                 );
             }
             cluster.coverage.add("states compared", 1);

@@ -160,7 +160,8 @@ impl LessonRunner {
             }
             let message = take(&self.gates, self.link(from, to))?;
             Some(format!(
-                "the {message} from {} to {} {result}",
+                "the {} from {} to {} {result}",
+                self.describe(message),
                 name(from),
                 name(to)
             ))
@@ -169,6 +170,16 @@ impl LessonRunner {
             told if told.is_empty() => Done::Not("no message waits there.".to_owned()),
             told => Done::With(told.join("; ") + "."),
         }
+    }
+
+    /// A message in words, with the numbers that its entries have in the picture.
+    fn describe(&self, mut message: RaftMessage) -> String {
+        if let RaftMessage::Entries { first, last } = &mut message {
+            // An append can begin with hidden entries.
+            *first = self.invariants.number(*first).max(1);
+            *last = self.invariants.number(*last);
+        }
+        message.to_string()
     }
 
     /// The links that hold messages now.
@@ -188,7 +199,7 @@ impl LessonRunner {
             .waiting()
             .into_iter()
             .filter_map(|((from, to), messages)| {
-                let messages = messages.iter().map(ToString::to_string).collect();
+                let messages = messages.iter().map(|it| self.describe(*it)).collect();
                 Some(HeldLink {
                     from: name(from)?,
                     to: name(to)?,
@@ -250,10 +261,11 @@ impl LessonRunner {
             wait_for(self, group.purge_log())?;
             self.until(PURGE_WITHIN, |_| group.purged_index() >= applied)?;
             let (name, snapshot) = (&self.cluster.host(host).name, group.status().snapshot_index);
+            let last = self.invariants.number(snapshot);
             told.push(if group.purged_index() >= snapshot {
-                format!("{name} has replaced its log up to entry {snapshot} by a snapshot")
+                format!("{name} has replaced its log up to entry {last} by a snapshot")
             } else {
-                format!("{name} has a snapshot up to entry {snapshot}, but keeps the entries that it is sending")
+                format!("{name} has a snapshot up to entry {last}, but keeps the entries that it is sending")
             });
         }
         Ok(if told.is_empty() {

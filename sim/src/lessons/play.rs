@@ -236,7 +236,7 @@ fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording
         runner.disks.is_sync_skipped = rule == Rule::SyncBeforeAnswering;
     }
     if let Some(rule) = &lesson.written_rule {
-        runner.trial = Some(Trial::begin(rule, runner.applied_by_leader())?);
+        runner.trial = Some(Trial::begin(rule, runner.invariants.hidden_entries)?);
     }
     let mut steps = Vec::new();
     for (step, number) in lesson.steps.iter().zip(1..) {

@@ -188,7 +188,7 @@ impl LessonRunner {
             orders,
             waiting: None,
             history,
-            notes: Notes::default(),
+            notes: Notes::of(lesson),
             faults: Faults::new(lesson.seed),
             timers: Timers::default(),
             without: lesson.without,
@@ -231,6 +231,7 @@ impl LessonRunner {
         let committed = runner.views().iter().map(|node| node.committed).max();
         runner.gates.pass_entries_until(committed.unwrap_or(0));
         runner.pass(MARGIN)?;
+        runner.invariants.hidden_entries = runner.applied_by_leader();
         Ok(runner)
     }
 
@@ -368,7 +369,7 @@ impl LessonRunner {
         Ok(if self.until(MOMENT, |runner| runner.waiting.is_none())? {
             Done::Plainly
         } else {
-            Done::With(format!("the client of {body:?} waits for an answer."))
+            Done::With(format!("the client of “{body}” waits for an answer."))
         })
     }
 

@@ -115,7 +115,7 @@ fn destroyed_disk_loses_a_message_only_if_no_other_node_has_it() {
     assert!(text.ends_with(verdict), "{text}");
     let seen = seen(&(steps + &script("destroy-disk n2, heal, receive")));
     assert!(seen[2].ends_with("only those of a minority."), "{seen:?}");
-    assert_eq!(seen[4], "received \"apple\".");
+    assert_eq!(seen[4], "the client received “apple”.");
 }
 
 #[test]
@@ -334,11 +334,11 @@ fn held_send_is_acknowledged_in_the_step_that_delivers_the_reply() {
     let seen = seen(&script(
         "hold all, send n1, drop n1->n3, deliver n3->n1, deliver n1->n2, deliver n2->n1",
     ));
-    assert_eq!(seen[1], "the client of \"apple\" waits for an answer.");
-    assert_eq!(seen[2], "the append of entry 26 from n1 to n3 is lost.");
+    assert_eq!(seen[1], "the client of “apple” waits for an answer.");
+    assert_eq!(seen[2], "the append of entry 1 from n1 to n3 is lost.");
     assert_eq!(seen[3], "no message waits there.");
     assert!(
-        !seen[4].contains("acknowledged") && seen[5].contains("n1 acknowledged \"apple\""),
+        !seen[4].contains("acknowledged") && seen[5].contains("n1 acknowledged “apple”"),
         "{seen:?}"
     );
 }

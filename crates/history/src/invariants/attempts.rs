@@ -47,6 +47,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             report.add(
                 Invariant::AttemptIds,
                 until,
+                &[&given[0].body],
                 format!(
                     "attempt {id} at {queue} got message {} at {}, and its repetition at {} got {}",
                     given[0].body,

@@ -24,6 +24,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::Handles,
                     delivered.call.ended_at,
+                    &[body],
                     format!(
                         "the deliveries of message {body} to {} at {} and to {} at {} have the \
                          same receipt handle",
@@ -74,6 +75,7 @@ fn check_old_handles(
             report.add(
                 Invariant::Handles,
                 delete.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was deleted by {} at {} with the handle of its delivery at {}, \
                      after it was delivered again at {}",
@@ -98,6 +100,7 @@ fn check_counts(body: &str, message: &Message<'_>, report: &mut Report) {
             report.add(
                 Invariant::ReceiveCounts,
                 second.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was delivered to {} at {} as delivery {}, and after that to {} \
                      at {} as delivery {}",
@@ -124,6 +127,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
             report.add(
                 Invariant::DeadLetters,
                 delivered.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was delivered from {} at {} as delivery {here} there, although \
                      maxReceiveCount is {}",
@@ -139,6 +143,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
             report.add(
                 Invariant::DeadLetters,
                 delivered.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was a dead letter in {} at {}, after {} receives instead of {needed}",
                     delivered.queue,

@@ -47,6 +47,7 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::Deduplication,
                     until,
+                    &[&pair[0].message.body, &pair[1].message.body],
                     format!(
                         "deduplication id {id} of {queue} was accepted as message {} by {} and as \
                          message {} by {}",
@@ -99,6 +100,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
         report.add(
             Invariant::Deduplication,
             until,
+            &[body],
             format!(
                 "message {body} of {} was retried with the same deduplication id, and got two ids: \
                  {id}, and by {} also {other}",

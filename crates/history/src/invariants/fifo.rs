@@ -163,6 +163,7 @@ fn check_order<'h>(
             report.add(
                 Invariant::GroupOrder,
                 call.ended_at,
+                &[later.body, earlier.body],
                 format!(
                     "group {} of {}: one receive of {} at {} gave message {} before message {}, \
                      which has the smaller sequence number",
@@ -198,6 +199,7 @@ fn check_order<'h>(
             report.add(
                 Invariant::GroupOrder,
                 call.ended_at,
+                &[later, earlier.body],
                 format!(
                     "group {} of {}: message {later} was delivered to {} between {} and {}, while \
                      message {} before it, there since {}, was not deleted",
@@ -316,6 +318,7 @@ fn check_sequence_numbers(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::SequenceNumbers,
                     send.call.ended_at,
+                    &[send.body, before.body],
                     format!(
                         "group {group} of {queue}: message {} was sent after {} was acknowledged, \
                          and has sequence number {}, which is not greater than {}",

@@ -51,7 +51,7 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
                 moment(until),
                 moment(since),
             );
-            report.add(Invariant::LateRequests, until, story);
+            report.add(Invariant::LateRequests, until, &[body], story);
         }
     }
 }
@@ -86,7 +86,7 @@ fn check_sends(messages: &Messages<'_>, report: &mut Report) {
                 ahead.1,
                 moment(ahead.0)
             );
-            report.add(Invariant::LateRequests, at, story);
+            report.add(Invariant::LateRequests, at, &[body, ahead.1], story);
         }
         *ahead = own.max(*ahead);
     }

@@ -33,6 +33,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         report.add(
             Invariant::NoLoss,
             drained_at,
+            &[body],
             format!(
                 "message {body} ({id}) was acknowledged to {} at {}, {last}, and is not in the \
                  queue {}, which was drained at {}",

@@ -24,7 +24,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 ids.len(),
                 messages.moves.len()
             );
-            report.add(Invariant::OneQueue, last, explanation);
+            report.add(Invariant::OneQueue, last, &[body], explanation);
         }
         check_way(body, message, report);
     }
@@ -48,6 +48,7 @@ fn check_way(body: &str, message: &Message<'_>, report: &mut Report) {
             report.add(
                 Invariant::OneQueue,
                 back.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was delivered from {} at {}, then from {} at {}, and then \
                      again from {} at {}",

@@ -24,12 +24,17 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             } else {
                 "its send was rejected"
             };
-            report.add(Invariant::NoPhantom, at, format!("{delivered}, and {why}"));
+            report.add(
+                Invariant::NoPhantom,
+                at,
+                &[body],
+                format!("{delivered}, and {why}"),
+            );
             continue;
         }
         if message.first_tried_at().is_some_and(|tried| tried > at) {
             let explanation = format!("{delivered}, before it was sent");
-            report.add(Invariant::NoPhantom, at, explanation);
+            report.add(Invariant::NoPhantom, at, &[body], explanation);
         }
         for delivery in &message.deliveries {
             let id = delivery.delivery.message_id.as_str();
@@ -37,7 +42,12 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             if known != *body {
                 let explanation =
                     format!("messages {known} and {body} were both delivered under the id {id}");
-                report.add(Invariant::Integrity, delivery.call.ended_at, explanation);
+                report.add(
+                    Invariant::Integrity,
+                    delivery.call.ended_at,
+                    &[known, body],
+                    explanation,
+                );
             }
         }
         let ids = |id: &str| message.sends.iter().any(|it| it.message_id() == Some(id));
@@ -48,7 +58,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 "{delivered} under the id {}, which is not the id that its sender received",
                 first.delivery.message_id
             );
-            report.add(Invariant::Integrity, at, explanation);
+            report.add(Invariant::Integrity, at, &[body], explanation);
         }
     }
 }

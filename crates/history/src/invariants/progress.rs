@@ -49,7 +49,7 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
                 "call {} of {} {when}, although the cluster was healthy",
                 call.number, call.client
             );
-            report.add(Invariant::AnswersInTime, certain_at, story);
+            report.add(Invariant::AnswersInTime, certain_at, &[], story);
         }
     }
 }
@@ -109,6 +109,7 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
             report.add(
                 Invariant::EmptyReceives,
                 *until,
+                &[&send.message.body],
                 format!(
                     "{} got nothing from {queue} between {} and {}, although message {} was acknowledged at {}, \
                      and waited there until {}",

@@ -42,6 +42,7 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
                 report.add(
                     Invariant::GroupOrder,
                     later.send.call.ended_at,
+                    &[&earlier.send.message.body, &later.send.message.body],
                     format!(
                         "group {group} of {queue}: message {} was acknowledged at {}, and is behind message {}, \
                          which was sent from {} on",

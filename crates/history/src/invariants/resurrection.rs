@@ -27,6 +27,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             report.add(
                 Invariant::NoResurrection,
                 again.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was deleted by {} at {}, and delivered to {} at {} from a \
                      receive that began at {}",

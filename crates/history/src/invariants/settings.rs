@@ -31,6 +31,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             report.add(
                 Invariant::Settings,
                 probe.ended_at,
+                &[],
                 format!(
                     "{setting} of {queue} was {was} since {}, and a request of {} from {} on found it {is}",
                     moment(contrary.map_or(0, |it| it.ended_at)),

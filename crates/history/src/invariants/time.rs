@@ -28,6 +28,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             report.add(
                 Invariant::Delay,
                 first.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was sent from {} on with a delay of {}, and delivered by {}",
                     moment(send.call.invoked_at),
@@ -59,6 +60,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             report.add(
                 Invariant::Retention,
                 late.call.ended_at,
+                &[body],
                 format!(
                     "message {body} was accepted by {}, kept for {}, and delivered from {} on",
                     moment(send.call.ended_at),
@@ -108,6 +110,7 @@ pub(super) fn check_purges(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::Purge,
                     again.call.ended_at,
+                    &[body],
                     format!(
                         "message {body} was in the queue {} when it was purged at {}, and was \
                          delivered to {} at {}",

@@ -46,6 +46,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::GroupTurns,
                     second.call.ended_at,
+                    &[body, waiting.body],
                     format!(
                         "message {body} of {} was delivered to {} at {} and again to {} at {}, while message \
                          {} of another group, there since {}, waited for its first delivery",

@@ -20,6 +20,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 report.add(
                     Invariant::VisibilityExclusivity,
                     second.call.ended_at,
+                    &[body],
                     format!(
                         "message {body} was delivered to {} between {} and {}, hidden for {}, and \
                          delivered to {} between {} and {}",

@@ -37,6 +37,23 @@ fn undeleted_message_that_is_never_redelivered_is_reported_as_lost() {
 }
 
 #[test]
+fn violation_lists_the_calls_of_its_message_and_no_others() {
+    let mut builder = with_one_message(standard());
+    builder.send("q", "other", "other-id");
+    builder.consume("q", "other", "other-id", 1);
+    builder.receive("q", "m", "id", 1);
+    builder.drained("q");
+    let history = builder.build();
+    let Verdict::Violated(_, violations) = judge(&history) else {
+        panic!("m is lost");
+    };
+    let [_create, send, .., receive] = history.calls() else {
+        panic!("the history has six calls");
+    };
+    assert_eq!(violations[0].calls, [send.number, receive.number]);
+}
+
+#[test]
 fn verdict_is_unknown_if_no_queue_was_drained() {
     let builder = with_one_message(standard());
     assert!(matches!(judge(&builder.build()), Verdict::Unknown(_)));

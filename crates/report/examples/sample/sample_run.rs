@@ -41,13 +41,15 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         })
         .expect("something was sent before the crash");
     lost.words = String::from("orders-6: m-4711a");
-    for moment in [16_500, 16_900] {
+    let lost = lost.number;
+    let received_twice = [16_500, 16_900].map(|moment| {
         let received = calls
             .iter_mut()
             .find(|call| call.operation == "ReceiveMessage" && call.from > moment * MILLISECOND)
             .expect("something was received");
         received.told = format!("m-1848a (receive 1) {HOSTILE}");
-    }
+        received.number
+    });
     let violations = vec![
         Violation {
             promise: "no loss".to_owned(),
@@ -56,6 +58,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
                     was drained after all faults were over."
                 .to_owned(),
             at: Some(28_200 * MILLISECOND),
+            calls: vec![lost],
         },
         Violation {
             promise: "visibility exclusivity".to_owned(),
@@ -63,6 +66,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
                 "Message m-1848a, which says {HOSTILE}, was received twice within its timeout."
             ),
             at: Some(17_050 * MILLISECOND),
+            calls: received_twice.into(),
         },
     ];
     Timeline {

@@ -213,7 +213,7 @@ impl Sweep {
 
     fn over_first_key(&self, title: &str, curves: Vec<Curve>) -> Chart {
         let axis = match self.numbers() {
-            Some(numbers) => Axis::linear(numbers),
+            Some(numbers) => Axis::of_setting(&numbers),
             None => Axis::categories(self.distinct(SweepRun::x).into_iter().map(str::to_owned)),
         };
         let x_title = self.x_title.clone().unwrap_or_else(|| {

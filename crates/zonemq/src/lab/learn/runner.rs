@@ -50,7 +50,7 @@ impl LessonRunner {
             client: LessonClient::new(world.network().clone(), credentials, names, stopwatch),
             folder,
             cluster,
-            notes: Notes::default(),
+            notes: Notes::of(lesson),
             first_fault: None,
             workarounds: Workarounds {
                 leave_slow_zones: false,

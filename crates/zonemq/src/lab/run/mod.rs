@@ -346,7 +346,7 @@ fn crashed_nodes(test_cluster: &TestCluster) -> anyhow::Result<Vec<Violation>> {
     let violations = fallen.map(|name| Violation {
         promise: "a node goes on".to_owned(),
         story: format!("{name} has ended, but was not stopped"),
-        at: None,
+        ..Violation::default()
     });
     Ok(violations.collect())
 }
@@ -355,6 +355,6 @@ fn liveness(story: String) -> Violation {
     Violation {
         promise: "liveness".to_owned(),
         story,
-        at: None,
+        ..Violation::default()
     }
 }
