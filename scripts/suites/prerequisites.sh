@@ -17,7 +17,7 @@ prerequisites_of() {
     node) echo node ;;
     functions | templates) echo python node ;;
     console | pages) echo node chromium ;;
-    sandbox) echo python node chromium micromamba ;;
+    sandbox) echo python node chromium firefox micromamba ;;
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
@@ -61,6 +61,7 @@ describe_if_missing() {
         # With apt, it is unpacked into .tools/.
         command -v chromium chromium-browser google-chrome apt-get >&2 || echo "Chromium or Google Chrome"
         ;;
+    firefox) command -v firefox-esr firefox apt-get >&2 || echo "Firefox" ;;
     history)
         git cat-file -e 'bf29015^{commit}' || echo "the history of the repository: git fetch --unshallow"
         ;;

@@ -122,6 +122,60 @@ describe("actions", () => {
     await page.close();
   });
 
+  test("after a lost response, a FIFO queue drops the repeated message and takes a changed one", async () => {
+    const QueueUrl = await cluster.create("unsure.fifo", { FifoQueue: "true" });
+    const page = await cluster.open("queue=unsure.fifo");
+    await named(page, "Send").click();
+    let attempts = 0;
+    await page.route(cluster.address("/"), async (route) => {
+      if (!route.request().postData().includes("MessageBody")) return route.continue();
+      await route.fetch();
+      attempts += 1;
+      return route.abort();
+    });
+    for (const body of ["first", "first", "second"]) {
+      await dialog(page).getByLabel("Body").fill(body);
+      const failed = page.waitForEvent("requestfailed");
+      await named(dialog(page), "Send").click();
+      await failed;
+      await dialog(page).getByText("This may have happened").waitFor();
+    }
+    const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl, MaxNumberOfMessages: 10 });
+    assert.deepEqual([attempts, Messages.map((it) => it.Body)], [3, ["first", "second"]]);
+    await page.close();
+  });
+
+  test("a dialog offers no Cancel while its request is open, and the result appears after it is closed", async () => {
+    await cluster.create("underway");
+    const page = await cluster.open("queue=underway");
+    await named(page, "Send").click();
+    await dialog(page).getByLabel("Body").fill("m");
+    await page.route(cluster.address("/"), async (route) => {
+      if (route.request().postData().includes("MessageBody"))
+        await dialog(page).waitFor({ state: "detached" });
+      return route.continue();
+    });
+    await named(dialog(page), "Send").click();
+    await dialog(page).getByText("Closing does not take the request back").waitFor();
+    assert.equal(await named(dialog(page), "Cancel").count(), 0);
+    await named(dialog(page), "Close").click();
+    await page.getByText("Sent to underway").waitFor();
+    await cluster.close(page);
+  });
+
+  test("the URL of a queue subscribes that queue", async () => {
+    const QueueUrl = await cluster.create("pasted");
+    await sns(cluster, "CreateTopic", { Name: "pasted" });
+    const page = await cluster.open("topic=arn:aws:sns:us-east-1:000000000000:pasted");
+    await named(page, "Subscribe").click();
+    await dialog(page).getByLabel("Queue name").fill(QueueUrl);
+    await named(dialog(page), "Subscribe").click();
+    await dialog(page).waitFor({ state: "detached" });
+    cluster.zonemq("publish", "pasted", "m");
+    assert.equal(await cluster.count(QueueUrl), 1);
+    await cluster.close(page);
+  });
+
   test("an edited message stays in the region of its original", async () => {
     const home = await cluster.create("red");
     const { QueueUrl } = await cluster.sqs("CreateQueue", { QueueName: "red" }, "eu-west-1");

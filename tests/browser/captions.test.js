@@ -180,14 +180,9 @@ test("the details say why a vote was refused, why an entry is not committed, and
   assert.deepEqual(fields.at(-1), ["matchIndex", `n2: ${index}, ${behind.join(", ")}`]);
 });
 
-test("captions number entries from 1, as do the texts of the simulator outside of quotes", async () => {
+test("captions number entries from 1", async () => {
   const { momentsOf } = await import(addressOf("moments.js"));
   const [recording] = await recordingsOf("quorum");
   const captions = momentsOf(recording).map(({ words }) => words);
   assert.ok(captions.includes("n1 appends entry 1 to its log: apple."), captions.join(" "));
-  const index = recording.positions(0, recording.end).last;
-  assert.equal(
-    recording.renumbered(`"entry ${index}" is in entries ${index} to ${index + 1}.`),
-    `"entry ${index}" is in entries 1 to 2.`,
-  );
 });

@@ -58,6 +58,20 @@ describe("facts", () => {
     await cluster.close(page);
   });
 
+  test("a search follows the messages also if their number stays the same", async () => {
+    const QueueUrl = await cluster.create("exchanged");
+    await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "needle" });
+    const page = await cluster.open("queue=exchanged");
+    await page.getByLabel("Search messages").fill("needle");
+    await page.keyboard.press("Enter");
+    await page.getByText("1 of 1 messages contain it.").waitFor();
+    const [{ ReceiptHandle }] = (await cluster.sqs("ReceiveMessage", { QueueUrl })).Messages;
+    await cluster.sqs("DeleteMessage", { QueueUrl, ReceiptHandle });
+    await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "straw" });
+    await page.getByText("0 of 1 messages contain it.").waitFor();
+    await cluster.close(page);
+  });
+
   test("a send or publish with a used deduplication id is called a duplicate", async () => {
     const QueueUrl = await cluster.create("single.fifo", { FifoQueue: "true" });
     const topic = await subscribedTopic(cluster, "single.fifo", "single.fifo");
@@ -115,6 +129,34 @@ describe("facts", () => {
       .filter({ hasText: /no queue nope$/ })
       .waitFor();
     await cluster.close(page, 400, 404);
+  });
+
+  test("the result of a test of the filters goes when the message is changed", async () => {
+    await cluster.create("tried");
+    const page = await cluster.open(`topic=${await subscribedTopic(cluster, "tried", "tried")}`);
+    const body = page.locator("#publish").getByLabel("Body");
+    await body.fill("m");
+    await press(page, "Test the filters");
+    const result = page.locator("#subscriptions").getByText("Would get it");
+    await result.waitFor();
+    await body.fill("another");
+    await result.waitFor({ state: "hidden" });
+    assert.equal(await page.locator("#topic-said").textContent(), "");
+    await cluster.close(page);
+  });
+
+  test("the test of the filters notices each missing queue among many subscribers", async () => {
+    let topic;
+    for (const name of numbered(45, (at) => `reader-${at}`)) {
+      const QueueUrl = await cluster.create(name);
+      topic = await subscribedTopic(cluster, "wide", name);
+      if (name !== "reader-7") await cluster.sqs("DeleteQueue", { QueueUrl });
+    }
+    const page = await cluster.open(`topic=${topic}`);
+    await page.locator("#publish").getByLabel("Body").fill("m");
+    await press(page, "Test the filters");
+    await page.getByText("1 of 45 subscribers would get it").waitFor();
+    await cluster.close(page, 404);
   });
 
   test("the dead-letter queue of a subscription is red, and names its topic and the reason", async () => {

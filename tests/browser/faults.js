@@ -12,6 +12,7 @@ describe("faults in the lab", () => {
   const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
 
   test("a kill by the command line is listed with its prediction, its result and its gap", async () => {
+    const QueueUrl = await cluster.create("w".repeat(80));
     const killed = cluster.leader();
     const page = await cluster.open("lab", { node: (killed % 3) + 1 });
     await page.locator("#count-received", { hasText: /\d\d/ }).waitFor();
@@ -22,12 +23,34 @@ describe("faults in the lab", () => {
     await fault.getByText(`before, n${killed} led`).waitFor();
     await page.locator("#load-gaps li", { hasText: /^kill .*at most/ }).waitFor();
     await press(page, "Heal all");
-    await page.getByText(/^Still active: kill .* run zonemq fault heal\.$/).waitFor();
+    await page.getByText(/^Healed at .*, except for kill .* zonemq fault heal\.$/).waitFor();
+    await page.locator("#lab-options [name=target]").selectOption(`n${(killed % 3) + 1}`);
+    await page.locator("#lab-acts", { hasText: "w".repeat(80) }).waitFor();
+    assert.equal(await page.locator("html").evaluate((it) => it.scrollWidth - it.clientWidth), 0);
     await screenshot(page, "console-killed", { fullPage: true });
     cluster.zonemq("fault", "heal");
     await page.locator("#ended-faults li", { hasText: /^kill .*ended after/ }).waitFor();
     await page.locator("#state .available").waitFor();
     await cluster.close(page, 502, 503);
+    await cluster.sqs("DeleteQueue", { QueueUrl });
+  });
+
+  test("the story of a message says that events may be missing while a node is down, and after its restart", async () => {
+    const QueueUrl = await cluster.create("forgotten");
+    const { MessageId } = await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "m" });
+    const killed = cluster.leader();
+    const node = (killed % 3) + 1;
+    const page = await cluster.open(`message=${MessageId}`, { node });
+    cluster.zonemq("fault", "kill", "leader", "--no-watch");
+    await page.getByText(`Events may be missing: no response from n${killed}.`).waitFor();
+    const killedAt = Date.now();
+    cluster.zonemq("fault", "heal");
+    await page.getByText(/^Events before .* may be missing\.$/).waitFor();
+    const story = await (await fetch(cluster.address(`/console/messages/${MessageId}`))).json();
+    assert.ok(story.life_since_millis >= killedAt);
+    await page.locator("#state .available").waitFor();
+    await cluster.close(page, 502, 503);
+    await cluster.sqs("DeleteQueue", { QueueUrl });
   });
 
   test("a double click begins one fault, which has no gap while the load is stopped", async () => {

@@ -287,7 +287,7 @@ describe("lessons", () => {
   test("a link opens a step of the recording, and the lesson on power failures runs nothing live", async () => {
     const page = await open("learn=minority/3");
     await page.getByText("A leader in the minority · 3 of 5").waitFor();
-    assert.match(await step(page), /n\d is the leader in term 2; all 3 nodes are in this term/);
+    assert.match(await step(page), /n\d is the leader in term 2; all 3 nodes have caught up/);
     assert.deepEqual(faults(), []);
     await page.evaluate(() => {
       location.hash = "learn=power";
@@ -335,7 +335,7 @@ describe("lessons", () => {
       const steps = await stepsOf(page, lesson.slice(1));
       for (let number = 1; number <= steps; number += 1) {
         await step(page);
-        const { faults } = recorded[lesson.slice(1)][number - 1].recording;
+        const { faults, entries } = recorded[lesson.slice(1)][number - 1].recording;
         const active = faults.filter(({ to }) => to === null).map(({ effect }) => effect);
         const isolated = active.filter(({ kind }) => kind === "isolate").map(({ node }) => node);
         await assertPictureIsTrue(
@@ -348,8 +348,11 @@ describe("lessons", () => {
         const told = TOLD[`${lesson.slice(1)}/${number}`];
         if (told !== undefined) assert.match(story, told);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
-        if (lesson === "#old-term" && number === steps)
-          assert.equal(await page.locator(".lesson > .played .entry[data-index='26']").count(), 5);
+        if (lesson === "#old-term" && number === steps) {
+          const apple = entries.find(({ command }) => command.startsWith("SendMessages"));
+          const column = page.locator(`.lesson > .played .entry[data-index='${apple.index}']`);
+          assert.equal(await column.count(), 5);
+        }
         if (number < steps) await next(page);
       }
       if (lesson.slice(1) in CONTRASTS) {

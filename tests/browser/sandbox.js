@@ -216,7 +216,7 @@ describe("the sandbox", () => {
 
   test("an election can be split and decided message by message", async () => {
     const page = await open();
-    await choose(page, "Elections", "As in zonemq, with a pre-vote");
+    await choose(page, "Elections", "As in zonemq");
     for (const names of [
       ["Stop election timers"],
       ["n1", "Crash"],
@@ -270,7 +270,7 @@ describe("the sandbox", () => {
     assert.equal(await page.getByLabel("Elections").inputValue(), "paper");
     assert.match(await story(page), /n2 votes for itself in term 2/);
     assert.match(await story(page), /n3 votes for itself in term 2/);
-    await choose(page, "Remove a rule", "Hold a pre-vote, and respect the lease");
+    await choose(page, "Remove a rule", "Use the pre-vote and the lease");
     assert.equal(await page.getByLabel("Elections").inputValue(), "zonemq");
     await closeQuiet(page, address);
   });
@@ -475,7 +475,7 @@ describe("the sandbox", () => {
     await page.getByRole("heading", { name: title }).waitFor();
     await page.getByRole("button", { name: "Send" }).click();
     await page.getByRole("slider").press("End");
-    await page.getByText('✓ n1 acknowledged "<i>é"').waitFor();
+    await page.getByText("✓ n1 acknowledged “<i>é”").waitFor();
     await closeQuiet(page, pathToFileURL(lecture).href);
   });
 });

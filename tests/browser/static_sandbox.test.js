@@ -16,6 +16,8 @@ const PAGE = pathToFileURL(process.env.ZONEMQ_SANDBOX_PAGE).href;
 before(start);
 after(stop);
 
+require("./links");
+
 const linkOf = (text) => `${PAGE}#script=${Buffer.from(text).toString("base64url")}`;
 const filesIn = (folder) =>
   readdirSync(join(REPOSITORY, folder)).map((name) => join(REPOSITORY, folder, name));

@@ -381,7 +381,7 @@ pub enum ReplicaCopy {
 pub struct Contents {
     pub messages: u64,
     pub queues: u64,
-    /// The first names. Never on a public path.
+    /// The first names, with those of the `partitions` after all others. Never on a public path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
     /// How many of the queues are spread, so that the replica holds only a partition of them.

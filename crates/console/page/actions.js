@@ -111,12 +111,23 @@ export class Actions {
     const problem = element("p", { class: "bad", role: "alert" });
     const cancel = button("Cancel", () => dialog.close(), "end");
     const buttons = element("div", { class: "row" }, cancel, submit);
-    const parts = [element("h2", {}, title), ...fields, problem, buttons];
+    const waiting = element("p", { class: "quiet", role: "status" });
+    const parts = [element("h2", {}, title), ...fields, problem, buttons, waiting];
     const form = element("form", { class: "fields" }, ...parts);
     const dialog = element("dialog", { "aria-label": title, close: () => dialog.remove() }, form);
+    async function attempt() {
+      say(cancel, "Close");
+      say(waiting, "Waiting for the response. Closing does not take the request back.");
+      try {
+        return await work(form.elements);
+      } finally {
+        say(cancel, "Cancel");
+        say(waiting, "");
+      }
+    }
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
-      if (await this.run(dialog, () => work(form.elements), problem)) dialog.close();
+      if (await this.run(dialog, attempt, problem)) dialog.close();
     });
     document.body.append(dialog);
     dialog.showModal();

@@ -1,7 +1,7 @@
 // Looks whether the cluster did what a lesson says, and tells what it saw: [whether it is so, in a
 // sentence].
 
-import { cluster, committed, faults, leader, leads, seen, until, votes } from "./cluster.js";
+import { ALONE, cluster, committed, faults, isUnheard, leader, seen, until, votes } from "./cluster.js";
 
 // An election takes half a second, and much longer on a busy machine.
 const WITHIN_MILLIS = 20_000;
@@ -10,6 +10,14 @@ const seconds = (millis) => (millis < 100 ? `${Math.max(1, Math.round(millis))} 
 const quoted = (body) => `“${body}”`;
 const listed = (came) => (came.length === 0 ? "nothing" : came.map(({ body }) => quoted(body)).join(", "));
 const named = (ids) => ids.map((id) => `n${id}`).join(", ");
+const inTerm = (term, { shows }) => (shows.includes("term") ? ` in term ${term}` : "");
+const got = (came, { picture }) => `${picture === "queue" ? "a worker" : "the client"} received ${listed(came)}`;
+
+function leads(lesson) {
+  const led = leader();
+  if (led === undefined) return "nobody leads";
+  return `n${led.id} leads${inTerm(led.term, lesson)}${isUnheard(led) ? `, but ${ALONE}` : ""}`;
+}
 
 // Whether one leads, and all follow it and have what it committed.
 function isWhole() {
@@ -19,12 +27,12 @@ function isWhole() {
     && nodes.every((node) => node.term === led.term && node.applied_index >= led.committed_index);
 }
 
-async function whole(room) {
+async function whole(room, lesson) {
   await room.current();
   if (await until(isWhole, WITHIN_MILLIS)) {
-    return [true, `${leads()}; all ${seen().length} nodes are in this term, and have the log up to entry ${committed()}.`];
+    return [true, `${leads(lesson)}; all ${seen().length} nodes have caught up.`];
   }
-  return [false, `${leads()}, but not all nodes follow.`];
+  return [false, `${leads(lesson)}, but not all nodes follow.`];
 }
 
 async function joined() {
@@ -46,7 +54,7 @@ async function acknowledged(room) {
   if (answer !== "acknowledged") return [false, `${quoted(body)} was rejected: ${answer}`];
   // Followers hear of it with the next word of their leader.
   if (!(await until(() => committed() > room.committed, WITHIN_MILLIS))) return [false, "it was acknowledged, but the log has not grown."];
-  return [true, `n${through} acknowledged ${quoted(body)} in ${seconds(room.tookMillis)}; the log was committed up to entry ${room.committed} before, and now up to entry ${committed()}.`];
+  return [true, `n${through} acknowledged ${quoted(body)} in ${seconds(room.tookMillis)}.`];
 }
 
 function notAcknowledged(room) {
@@ -58,22 +66,22 @@ function notAcknowledged(room) {
 }
 
 // What the node that led before believes.
-function saysOfItself(former) {
+function saysOfItself(former, lesson) {
   const node = seen().find(({ id }) => id === former);
-  return node === undefined ? `n${former} does not respond` : `n${former} reports that it is a ${node.role} in term ${node.term}`;
+  return node === undefined ? `n${former} does not respond` : `n${former} reports that it is a ${node.role}${inTerm(node.term, lesson)}`;
 }
 
-async function anotherLeads(room) {
+async function anotherLeads(room, lesson) {
   const { former, formerTerm } = room;
   const isSo = () => leader() !== undefined && leader().id !== former && leader().term > formerTerm;
-  const before = `n${former} was the leader in term ${formerTerm}`;
-  if (!(await until(isSo, WITHIN_MILLIS))) return [false, `${before}, and there is no other one: ${leads()}.`];
-  return [true, `${before}; now ${leads()}; ${saysOfItself(former)}.`];
+  const before = `n${former} was the leader${inTerm(formerTerm, lesson)}`;
+  if (!(await until(isSo, WITHIN_MILLIS))) return [false, `${before}, and there is no other one: ${leads(lesson)}.`];
+  return [true, `${before}; now ${leads(lesson)}; ${saysOfItself(former, lesson)}.`];
 }
 
 // Whoever missed a message must not lead.
-async function completeLeads(room) {
-  const [isSo, words] = await anotherLeads(room);
+async function completeLeads(room, lesson) {
+  const [isSo, words] = await anotherLeads(room, lesson);
   return [isSo && leader().id !== room.first.node, words];
 }
 
@@ -88,21 +96,21 @@ const CHECKS = {
   not_acknowledged: notAcknowledged,
   another_leads: anotherLeads,
   complete_leads: completeLeads,
-  came: ({ received }, _, { bodies }) => [JSON.stringify(bodiesOf(received)) === JSON.stringify(bodies), `received ${listed(received)}.`],
-  came_at_least: ({ received }, _, { bodies }) => {
+  came: ({ received }, lesson, { bodies }) => [JSON.stringify(bodiesOf(received)) === JSON.stringify(bodies), `${got(received, lesson)}.`],
+  came_at_least: ({ received }, lesson, { bodies }) => {
     const missing = bodies.filter((body) => !bodiesOf(received).includes(body));
-    return missing.length === 0 ? [true, `received ${listed(received)}.`] : [false, `received ${listed(received)}, but not ${missing.map(quoted).join(", ")}.`];
+    return missing.length === 0 ? [true, `${got(received, lesson)}.`] : [false, `${got(received, lesson)}, but not ${missing.map(quoted).join(", ")}.`];
   },
-  nothing_came: ({ received, tookMillis }) => (received.length === 0 ? [true, `no message was received in ${seconds(tookMillis)}.`] : [false, `received ${listed(received)}.`]),
+  nothing_came: ({ received, tookMillis }, lesson) => (received.length === 0 ? [true, `no message was received in ${seconds(tookMillis)}.`] : [false, `${got(received, lesson)}.`]),
   one_got: ({ received, rival }, _, { body }) => [
     received.length === 1 && received[0].body === body && rival.length === 0,
     `the first consumer received ${listed(received)}, and the second ${listed(rival)}.`,
   ],
-  came_again: ({ received, tookMillis }, _, { body, times }) => {
+  came_again: ({ received, tookMillis }, lesson, { body, times }) => {
     const [one, ...more] = received;
-    if (more.length > 0 || one?.body !== body) return [false, `received ${listed(received)}.`];
-    return [one.times === times, `received ${quoted(body)} after ${seconds(tookMillis)}; its receive count is ${one.times}.`];
+    if (more.length > 0 || one?.body !== body) return [false, `${got(received, lesson)}.`];
+    return [one.times === times, `${got(received, lesson)} after ${seconds(tookMillis)}; its receive count is ${one.times}.`];
   },
 };
 
-export const look = async (step, room) => CHECKS[step.check.kind](room, step.act, step.check);
+export const look = async (step, room, lesson) => CHECKS[step.check.kind](room, lesson, step.check);

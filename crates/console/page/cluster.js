@@ -81,12 +81,6 @@ export const ALONE = "hears no majority: it acknowledges nothing";
 
 export const roleOf = (node) => (isUnheard(node) ? "leader without majority" : node.role);
 
-export function leads() {
-  const led = leader();
-  if (led === undefined) return "nobody leads";
-  return `n${led.id} leads in term ${led.term}${isUnheard(led) ? `, but ${ALONE}` : ""}`;
-}
-
 // Each fault once, with the nodes on which it is in force.
 export function faults() {
   const known = new Map();

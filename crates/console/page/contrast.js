@@ -141,7 +141,7 @@ export class ContrastView {
 
   showVerdicts() {
     for (const [at, { verdict }] of this.sides.entries()) {
-      showVerdict(verdict, at === 0 ? [] : this.broken, this.runs[at][0].recording);
+      showVerdict(verdict, at === 0 ? [] : this.broken);
       verdict.hidden = false;
     }
     this.decide();

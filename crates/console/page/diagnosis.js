@@ -30,13 +30,13 @@ export function queueNames(contents) {
   return known.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
-// The same without spread queues, which have partitions in other groups too.
+// The same without spread queues, which have partitions in other groups too. A node lists them last.
 export const wholeQueueNames = (contents) =>
   queueNames(
-    contents.map((it) => ({
-      queues: (it?.queues ?? 0) - (it?.partitions ?? 0),
-      queue_names: it?.queue_names?.filter((name) => !name.endsWith(" (a partition)")),
-    })),
+    contents.map((it) => {
+      const queues = (it?.queues ?? 0) - (it?.partitions ?? 0);
+      return { queues, queue_names: it?.queue_names?.slice(0, queues) };
+    }),
   );
 
 // The text between backticks is a command.

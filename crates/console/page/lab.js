@@ -11,7 +11,7 @@ import { drawLoad } from "./load.js";
 import { contentsOf, drawMap } from "./map.js";
 import { availability, leaders, predict, situation } from "./outlook.js";
 import { drawPresent } from "./present.js";
-import { duration } from "./times.js";
+import { clock, duration } from "./times.js";
 
 const form = byId("lab-options").elements;
 const actions = new Actions(byId("lab-said"), {
@@ -39,8 +39,9 @@ const inject = ({ words, effects }) =>
 const heal = () =>
   actions.run("heal", () => {
     const left = stops().map(({ words }) => words);
-    const rest = `Still active: ${left.join("; ")}. A page cannot start a process, so run zonemq fault heal.`;
-    return onAllNodes(healAll(), left.length === 0 ? "All faults undone." : rest);
+    const rest = `, except for ${left.join("; ")}. A page cannot start a process: that takes zonemq fault heal`;
+    // The time keeps the result true when other faults begin or end.
+    return onAllNodes(healAll(), `Healed at ${clock(Date.now())}${left.length > 0 ? rest : ""}.`);
   });
 
 const makeAct = () =>

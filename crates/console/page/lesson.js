@@ -300,9 +300,8 @@ export class LessonView {
     this.asks.replaceChildren(...(this.question === null ? [] : [this.question.node]));
     const command = this.isContrast ? null : (this.giver.commandFor?.(this.step) ?? null);
     const where = "Run this in a terminal, in the folder in which you started the cluster:";
-    const note = this.isContrast ? "" : (this.giver.noteOn?.(this.step) ?? "");
     this.deed.replaceChildren(
-      ...(command === null ? [note] : [where, element("pre", {}, command)]),
+      ...(command === null ? [this.note] : [where, element("pre", {}, command)]),
     );
     say(this.said, "", "");
     say(
@@ -332,6 +331,11 @@ export class LessonView {
     } catch (error) {
       if (turn === this.turn) say(this.said, error.message, "bad");
     }
+  }
+
+  // What the page does differently from the step's text. It stays beside the replay, which shows the difference.
+  get note() {
+    return this.isContrast ? "" : (this.giver.noteOn?.(this.step) ?? "");
   }
 
   press() {
@@ -365,7 +369,7 @@ export class LessonView {
   play() {
     this.phase = "playing";
     this.question?.close();
-    this.deed.replaceChildren();
+    this.deed.replaceChildren(this.note);
     say(this.said, "", "");
     say(this.button, "Skip to the result");
     // On a phone, the button lies below the picture.

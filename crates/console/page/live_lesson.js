@@ -73,10 +73,10 @@ export class LiveLesson {
     const began = performance.now() - before;
     if (this.broken !== number) await perform(step.act, room);
     this.broken = step.act.kind === "fault" ? number : null;
-    const [isSo, seen] = await look(step, room);
+    const [isSo, seen] = await look(step, room, this.lesson);
     const recording = await this.recorded(began);
-    recording.result = recording.renumbered(seen);
-    return { isSo, seen: recording.result, recording };
+    recording.result = seen;
+    return { isSo, seen, recording };
   }
 
   async begin() {

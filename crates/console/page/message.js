@@ -163,6 +163,14 @@ function whereabouts(traces, { life, nodes }) {
   ];
 }
 
+/** Each node has the events of the time in which it led, and keeps them only in memory.
+ * @param {{ nodes: { id: number, trace: object | null }[], life_since_millis: number | null }} found */
+function missingEvents({ nodes, life_since_millis: since }) {
+  const silent = nodes.filter(({ trace }) => trace === null).map((node) => `n${node.id}`);
+  if (silent.length > 0) return `Events may be missing: no response from ${silent.join(", ")}.`;
+  return since === null ? "" : `Events before ${clock(since)} may be missing.`;
+}
+
 function show(found) {
   const traces = found.nodes.map((node) => node.trace).filter((trace) => trace !== null);
   const now = Math.max(...traces.map((trace) => trace.now_millis));
@@ -175,12 +183,7 @@ function show(found) {
   byId("found").className = "";
   drawContent(now);
   drawLife(found.life, now, (message ?? traces.find((trace) => trace.entry !== null))?.group);
-  say(
-    byId("life-reach"),
-    found.life_since_millis === null
-      ? ""
-      : `Events before ${clock(found.life_since_millis)} are not known.`,
-  );
+  say(byId("life-reach"), missingEvents(found));
   drawFacts(byId("holders"), found.nodes.map(onNode));
 }
 

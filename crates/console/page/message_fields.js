@@ -20,6 +20,7 @@ function textArea(properties, original = "") {
 export class MessageFields {
   #attributes = new Set();
   #list = element("div", { class: "bare" });
+  #lastContent = "";
 
   // `message` is one of a queue, which fills the fields.
   constructor({ isFifo, isTopic = false, message = /** @type {Record<string, any>} */ ({}) }) {
@@ -47,10 +48,9 @@ export class MessageFields {
     ];
     for (const [name, attribute] of Object.entries(message.message_attributes ?? {}))
       this.#add(name, attribute);
-    this.renew();
   }
 
-  // The next message is no duplicate of the last one. Until then, a repeated attempt is.
+  // The next message is no duplicate of the last one. Until then, a repeated attempt with the same content is.
   renew() {
     this.newId = randomId(16);
   }
@@ -82,6 +82,7 @@ export class MessageFields {
         "Remove",
         () => {
           this.#attributes.delete(read);
+          row.dispatchEvent(new Event("input", { bubbles: true }));
           row.remove();
         },
         "plain",
@@ -101,14 +102,18 @@ export class MessageFields {
     );
     if (twice !== undefined) throw new Error(`Two attributes have the name ${twice[0]}.`);
     const of = (name) => this.others[name]?.control.value || undefined;
-    return {
+    const content = {
       body: this.body.read(),
       attributes,
       subject: of("subject"),
       delay: of("delay") && Number(of("delay")),
       group: of("group"),
-      deduplicationId: of("deduplicationId") ?? (this.isFifo ? this.newId : undefined),
     };
+    // With the id of an earlier attempt, a FIFO queue would drop the changed message.
+    if (JSON.stringify(content) !== this.#lastContent) this.renew();
+    this.#lastContent = JSON.stringify(content);
+    const deduplicationId = of("deduplicationId") ?? (this.isFifo ? this.newId : undefined);
+    return { ...content, deduplicationId };
   }
 }
 

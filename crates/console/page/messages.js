@@ -12,7 +12,7 @@ import { duration } from "./times.js";
 
 const LOOK_MILLIS = 1000;
 const PAGE = 50;
-// A search may read many messages, so it is repeated only this often, and only if their number has changed.
+// A search may read many messages, so it is repeated only this often.
 const SEARCH_MILLIS = 5000;
 const BODY_CHARACTERS = 300;
 
@@ -22,12 +22,8 @@ let queue = null;
 let search = "";
 let after = null;
 let last = null;
-// The number of messages in the queue when the page was asked for.
-let countThen = 0;
 // A search that continues in the dead-letter queue.
 let continued = "";
-
-const countIn = (it) => it.visible + it.in_flight + it.delayed;
 
 const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
@@ -120,7 +116,6 @@ function drawPage(page) {
 }
 
 function askForPage() {
-  countThen = countIn(queue);
   const parameters = {
     limit: PAGE,
     ...(search !== "" && { search }),
@@ -159,7 +154,7 @@ byId("chosen-actions").append(
 export function drawMessages(latest) {
   queue = latest;
   page.millis = search === "" ? LOOK_MILLIS : SEARCH_MILLIS;
-  if (search === "" || countIn(queue) !== countThen) page.whenDue();
+  page.whenDue();
   const [link, name] = [byId("dead-letters"), queue.dead_letter_queue];
   link.hidden = name === null;
   link.href = linkTo({ ...queue, name });

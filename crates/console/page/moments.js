@@ -336,20 +336,6 @@ export function inOrder(recording, told) {
   return moments;
 }
 
-/** The result of a step as its last caption, without the numbers that its picture shows better or has not introduced.
- * @type {(recording: Recording) => string} */
-function resultCaption({ result, shows, nodes, queueStory }) {
-  let words = result
-    .replace(/[.;] the log was committed up to entry \d+ before, [^.]*\.$/i, ".")
-    .replace(/"((?:\\.|[^"\\])*)"/g, "“$1”")
-    .replace(/have the log up to entry \d+\.$/, "have caught up.")
-    .replace(/^received /, queueStory ? "a worker received " : "the client received ");
-  if (!shows.includes("term"))
-    words = words.replace(/(“[^”]*”)| in term \d+| are in this term, and/g, "$1");
-  // One node has nobody to lead.
-  return `Result: ${nodes.length === 1 ? words.replace(/^(n\d) leads/, "$1 runs") : words}`;
-}
-
 /** The captions and the pace of a replay. The step of a lesson or script runs to the end of its recording, where the last
  * caption is its result. Any other replay ends shortly after its last event.
  * @type {(recording: Recording, events: Moment[]) => { moments: Moment[], pace: Pace }} */
@@ -362,7 +348,7 @@ export function replayOf(recording, events) {
     return { moments: events, pace: new Pace(recording, events, from, to) };
   }
   const at = Math.max(end, (last ?? start) + 1);
-  const moments = [...events, { at, words: resultCaption(recording) }];
+  const moments = [...events, { at, words: `Result: ${result}` }];
   const changes = [...recording.roles, ...recording.progress].map((all) => all.at(-1)?.at ?? start);
   const quietFrom = Math.max(last ?? start, ...changes) + MARGIN;
   return { moments, pace: new Pace(recording, moments, from, at, quietFrom) };

@@ -7,8 +7,8 @@ import { pathOf, queueOfArn } from "./queue_address.js";
 import { get, query } from "./requests.js";
 import { sns } from "./sqs.js";
 
-// So many queues are asked whether they exist.
-const MOST_CHECKED = 20;
+// The page asks about this many queues at a time. With thousands of open requests, the last ones would time out.
+const CHECKED_AT_ONCE = 20;
 
 /** The result of one subscription. "waits" is on its way.
  * @typedef {{ words: string, outcome: "gets" | "waits" | "misses" }} Delivery */
@@ -31,17 +31,20 @@ async function results({ account, region, name, subscribers }, { body, attribute
     message: body,
     attributes: Object.fromEntries(attributes.map(([key, ...typed]) => [key, typed])),
   });
-  let checked = 0;
-  const all = subscribers.map(async (subscriber) => {
+  const resultOf = async (subscriber) => {
     const { id, queue_arn: arn } = subscriber;
     if (id in omissions || !recipients.includes(id))
       return [id, misses(`No: ${omissions[id] ?? "the message does not match the filter policy"}`)];
-    checked += 1;
-    if (arn !== undefined && checked <= MOST_CHECKED && (await isMissing(arn)))
+    if (arn !== undefined && (await isMissing(arn)))
       return [id, misses("No: the queue does not exist")];
     return [id, ofMatch(subscriber)];
-  });
-  return new Map(await Promise.all(all));
+  };
+  const all = [];
+  while (all.length < subscribers.length) {
+    const next = subscribers.slice(all.length, all.length + CHECKED_AT_ONCE);
+    all.push(...(await Promise.all(next.map(resultOf))));
+  }
+  return new Map(all);
 }
 
 export const test = (topic, message) => results(topic, message, () => gets("Would get it"));

@@ -248,7 +248,7 @@ byId("settings").addEventListener("submit", (event) => {
 });
 
 /** A button that destroys the shown queue or its messages.
- * @type {(verb: string, operation: string, result: string) => Element} */
+ * @type {(verb: string, operation: string, result: () => string) => Element} */
 const destroying = (verb, operation, result) =>
   button(
     verb,
@@ -257,13 +257,13 @@ const destroying = (verb, operation, result) =>
       const count = countOf(queue, queue.visible + queue.in_flight + queue.delayed);
       const details = `This deletes all messages of ${fullName(queue)}, which now has ${count}. It cannot be undone.`;
       queueActions.confirm(`${verb} ${queue.name}?`, details, verb, () =>
-        sqs(operation, { QueueUrl }).then(() => result),
+        sqs(operation, { QueueUrl }).then(result),
       );
     },
     "danger",
   );
 
 byId("queue-removal").append(
-  destroying("Purge", "PurgeQueue", "All messages are deleted."),
-  destroying("Delete queue", "DeleteQueue", ""),
+  destroying("Purge", "PurgeQueue", () => `Purged at ${clock(Date.now())}.`),
+  destroying("Delete queue", "DeleteQueue", () => ""),
 );

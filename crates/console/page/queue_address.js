@@ -14,6 +14,22 @@ export function queueOfArn(arn) {
   return { region, account, name };
 }
 
+/** The queue that a URL names, or null if it is no queue URL. Only some queue URLs have a region.
+ * @type {(url: string, usualRegion: string) => { region: string, account: string, name: string } | null} */
+export function queueOfUrl(url, usualRegion) {
+  const [, region = usualRegion, account, name] =
+    /^https?:\/\/[^/]+(?:\/queue\/([\w-]+))?\/(\d{12})\/([\w.-]+)$/.exec(url) ?? [];
+  return name === undefined ? null : { region, account, name };
+}
+
+/** The region or account that tells a queue or topic from the others of its name in a list.
+ * @type {(one: Record<string, any>, all: Record<string, any>[]) => string} */
+export const distinction = (one, all) =>
+  ["region", "account"]
+    .filter((part) => all.some((other) => other.name === one.name && other[part] !== one[part]))
+    .map((part) => one[part])
+    .join(", ");
+
 /** A queue in a question or a title.
  * @param {{ name: string, region: string, account: string }} queue */
 export const fullName = ({ name, region, account }) => `${name} (${region}, account ${account})`;

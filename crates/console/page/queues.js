@@ -5,7 +5,7 @@ import { field } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
 import { drawMessage, showMessage } from "./message.js";
 import { countOf, drawQueue, partitionOutage, shownQueue, showQueue } from "./queue.js";
-import { addressOfQueue, linkTo } from "./queue_address.js";
+import { addressOfQueue, distinction, linkTo } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
 
@@ -40,16 +40,12 @@ const makeRow = () =>
 function drawRow(row, queue, all) {
   const link = row.firstElementChild;
   const [name, tag, number] = link.children;
-  // Names alone do not tell queues of several regions and accounts apart.
-  const differs = (part) =>
-    all.some((other) => other.name === queue.name && other[part] !== queue[part]);
-  const place = ["region", "account"].filter(differs).map((part) => queue[part]);
   link.href = linkTo(queue);
   link.title = queue.reason === "" ? queue.name : `${queue.name}: ${queue.reason}`;
   say(name, queue.name);
   const outage = partitionOutage(queue);
   if (outage !== null) say(tag, outage, "tag warn long");
-  else say(tag, ...(TAGS[queue.condition] ?? [place.join(", "), "tag"]));
+  else say(tag, ...(TAGS[queue.condition] ?? [distinction(queue, all), "tag"]));
   say(
     number,
     countOf(queue, queue.visible + queue.in_flight + queue.delayed),

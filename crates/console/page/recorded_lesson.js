@@ -46,11 +46,11 @@ export class RecordedLesson {
       recording.hiddenEntries = previous?.hiddenEntries ?? recording.positions(0, 0).last;
       recording.shows = lesson.shows ?? recording.shows;
       recording.earlierCall = previous?.calls.at(-1) ?? previous?.earlierCall;
-      recording.result = recording.renumbered(step.seen);
+      recording.result = step.seen;
       addCalls(recording, step, names);
       if (step.written_commits?.length > 0) waiting = answerByWrittenRule(recording, waiting);
       story?.add(recording, step.start, step, number);
-      return { seen: recording.result, recording };
+      return { seen: step.seen, recording };
     });
   }
 

@@ -169,14 +169,6 @@ export class Recording {
     return Math.max(0, index - this.hiddenEntries);
   }
 
-  /** A text of the simulator with the numbers of the picture. What it quotes stays as it is.
-   * @param {string} text */
-  renumbered(text) {
-    return text.replace(/"(?:\\.|[^"])*"|“[^”]*”|\bentr(?:y|ies) \d+(?: to \d+)?/gi, (found) =>
-      /^entr/i.test(found) ? found.replace(/\d+/g, (it) => `${this.number(Number(it))}`) : found,
-    );
-  }
-
   /** The kind of fault by which a node has lost data, until others have made up for it.
    * @type {(node: number, time: number) => string | undefined} */
   damage(node, time) {

@@ -1,6 +1,8 @@
 // The settings of a queue that people change most, dead letters among them.
 
 import { byId } from "./elements.js";
+import { pathOf } from "./queue_address.js";
+import { get } from "./requests.js";
 import { addressOf, sqs } from "./sqs.js";
 
 const form = byId("settings").elements;
@@ -21,8 +23,6 @@ let shown = {};
 const attributes = async (queue) =>
   (await sqs("GetQueueAttributes", { QueueUrl: addressOf(queue), AttributeNames: ["All"] }))
     .Attributes;
-
-const arnOf = async (queue) => (await attributes(queue)).QueueArn;
 
 async function fill(queue) {
   const told = await attributes(queue);
@@ -55,7 +55,7 @@ export async function saveSettings(queue) {
   if (target !== shown.target || (target !== "" && most !== shown.most)) {
     Attributes.RedrivePolicy = "";
     if (target !== "") {
-      const deadLetterTargetArn = await arnOf({ ...queue, name: target });
+      const deadLetterTargetArn = (await get(pathOf({ ...queue, name: target }))).arn;
       Attributes.RedrivePolicy = JSON.stringify({
         deadLetterTargetArn,
         maxReceiveCount: Number(most || form.most.placeholder),

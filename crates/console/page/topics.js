@@ -8,7 +8,7 @@ import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { traceOf, whole } from "./message_actions.js";
 import { MessageFields } from "./message_fields.js";
 import { deliveries, publish, test } from "./publish.js";
-import { linkTo, pathOf, queueOfArn } from "./queue_address.js";
+import { distinction, linkTo, pathOf, queueOfArn, queueOfUrl } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
 import { rate } from "./times.js";
@@ -23,6 +23,8 @@ let topic = null;
 let fields = null;
 // What the subscriptions got of the last message, by their ids.
 let results = new Map();
+// Whether the results are those of a test, which hold only for the fields as they were.
+let isTested = false;
 
 const list = new Poll(
   LOOK_MILLIS,
@@ -35,7 +37,7 @@ const list = new Poll(
 );
 const actions = new Actions(byId("topic-said"), {
   outdate() {
-    results = new Map();
+    [results, isTested] = [new Map(), false];
   },
   refresh: () => list.now(),
 });
@@ -54,6 +56,7 @@ function drawList() {
         "a",
         { href: `#topic=${arn}`, title: arn },
         element("span", { class: "name" }, name),
+        element("span", { class: "tag" }),
         element("span", { class: "number", title: "subscriptions" }),
       ),
     );
@@ -62,9 +65,10 @@ function drawList() {
     found,
     ({ arn }) => arn,
     make,
-    ({ firstElementChild: link }, { arn, subscribers }) => {
-      say(link.lastElementChild, String(subscribers.length));
-      link.ariaCurrent = arn === topic?.arn ? "true" : null;
+    ({ firstElementChild: link }, listed) => {
+      say(link.children[1], distinction(listed, found));
+      say(link.lastElementChild, String(listed.subscribers.length));
+      link.ariaCurrent = listed.arn === topic?.arn ? "true" : null;
     },
   );
   const count =
@@ -177,10 +181,15 @@ function showResults(found, isCurrent) {
   return count("waits") === 0 ? reached : `${reached}, and is on its way to ${count("waits")} more`;
 }
 
+/** @param {() => boolean} isCurrent */
+async function testFields(isCurrent) {
+  isTested = true;
+  return showResults(await test(topic, fields.read()), isCurrent);
+}
+
 const testFilters = () =>
   actions.run("test", async (isCurrent) => {
-    const reach = showResults(await test(topic, fields.read()), isCurrent);
-    return `${reach} would get it. Nothing was sent.`;
+    return `${await testFields(isCurrent)} would get it. Nothing was sent.`;
   });
 
 function showForm(message) {
@@ -200,7 +209,7 @@ function testMessage(id) {
     const content = await whole(message);
     if (!isCurrent()) return "";
     showForm(content);
-    const reach = showResults(await test(topic, fields.read()), isCurrent);
+    const reach = await testFields(isCurrent);
     return `With the subscriptions as they are now, ${reach} would get this message.`;
   });
 }
@@ -244,11 +253,12 @@ function draw() {
 
 async function subscribe({ arn: TopicArn, region, account }, { endpoint, filter, scope, raw }) {
   const target = endpoint.value.trim();
-  const protocol = /^(https?):/.exec(target)?.[1] ?? "sqs";
+  const queue = queueOfUrl(target, region);
+  const protocol = (queue === null && /^(https?):/.exec(target)?.[1]) || "sqs";
   const Endpoint =
     protocol !== "sqs" || target.startsWith("arn:")
       ? target
-      : (await get(pathOf({ region, account, name: target }))).arn;
+      : (await get(pathOf(queue ?? { region, account, name: target }))).arn;
   const attributes = [["RawMessageDelivery", raw.value]];
   if (filter.value.trim() !== "")
     attributes.push(["FilterPolicyScope", scope.value], ["FilterPolicy", filter.value]);
@@ -334,6 +344,7 @@ byId("publish").addEventListener("submit", (event) => {
     );
   });
 });
+byId("publish").addEventListener("input", () => isTested && actions.clear());
 byId("topic-search").addEventListener("input", draw);
 byId("topic-address").append(copyButton("Copy ARN", () => topic.arn));
 

@@ -3,12 +3,8 @@
 import { element } from "./elements.js";
 
 // Fills an element with the broken guarantees, the most important one first: [{ guarantee, evidence, step }].
-// Entries have the numbers that they have in the picture of the recording.
-export function showVerdict(parent, broken, recording) {
-  const [first, ...more] = broken.map((it) => ({
-    ...it,
-    evidence: recording.renumbered(it.evidence),
-  }));
+export function showVerdict(parent, broken) {
+  const [first, ...more] = broken;
   const sentence =
     first === undefined
       ? element("strong", { class: "good" }, "✓ All guarantees are kept.")

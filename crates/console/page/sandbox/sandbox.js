@@ -99,7 +99,7 @@ async function run(changes, known, moment) {
   else player.show(recording);
   if (moment !== undefined) player.stopAt(moment.at, moment.words);
   targets.show(recording);
-  showVerdict(byId("verdict"), story.broken, recording);
+  showVerdict(byId("verdict"), story.broken);
   isVerdictCleared = false;
   drawExercise(grade);
   byId("first-try").hidden =
@@ -285,10 +285,7 @@ function drawWaiting(recording) {
       ),
     ({ firstChild: buttons, lastChild: words }, link) => {
       const [next, ...more] = link.messages;
-      say(
-        words,
-        `${nameOf(link)}: ${recording.renumbered(next)}${more.length > 0 ? `, and ${more.length} more` : ""}`,
-      );
+      say(words, `${nameOf(link)}: ${next}${more.length > 0 ? `, and ${more.length} more` : ""}`);
       drawButtons(buttons, actionsOfHeld(recording, link).slice(0, 2));
     },
   );
@@ -362,8 +359,6 @@ function drawSettings() {
   set("decision", decision ?? "", exercise !== undefined);
   set("voters", script.voters ?? 3, Boolean(exercise?.voters));
   set("elections", script.elections ?? "zonemq", (exercise ?? decision) !== undefined);
-  const preVote = script.without === "pre-vote" ? "but without" : "with a";
-  say(byId("elections").lastElementChild, `As in zonemq, ${preVote} pre-vote`);
   byId("one-entry").checked = script.entries_per_message === 1;
 }
 
