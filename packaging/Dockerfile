@@ -2,7 +2,7 @@
 # `scripts/package` builds the same image without a Docker daemon.
 # `zonemq container` knows the settings below.
 # Both stages use Debian 12, because the program needs at least the version of glibc that it was built with.
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked -p zonemq && strip target/release/zonemq && mkdir /data

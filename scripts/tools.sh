@@ -18,7 +18,7 @@ python_packages() { # a folder under .tools/, and the file that pins them
 node_modules() { # a folder under .tools/, and where its package.json is
     local modules=.tools/$1 package=$2
     command -v npm >/dev/null || {
-        echo "$0: node is missing; on Debian: apt install nodejs npm" >&2
+        echo "$0: Node.js 26 or newer with npm is missing: see https://nodejs.org" >&2
         exit 1
     }
     if ! cmp -s "$package/package-lock.json" "$modules/installed.json"; then
@@ -56,16 +56,17 @@ conda_packages() { # a folder under .tools/, and packages of conda-forge with th
 
 # Runs cargo for another system. All targets share .tools/cross, and so their build scripts and macros. Zig compiles the
 # parts in C. The standard library is built from its source, so that no target has to be installed.
-# The version of Rust is the oldest that is supported, unless the script has set ZIG_RUST_VERSION.
+# The compiler is older than Cargo.toml requires: the flags of scripts/sandbox-page are unstable, and later versions of
+# Rust unwind in another way on WASI. When you raise this version, run `scripts/test sandbox macos arm`.
 zig_cargo() { # a command of cargo-zigbuild, and its arguments
-    local version=${ZIG_RUST_VERSION:-"$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml).0"}
+    local version=1.95.0
     local rust=$PWD/.tools/rust-$version
     conda_packages "rust-$version" "rust=$version" "rust-src=$version"
     python_packages zigbuild scripts/zigbuild.txt
-    env -u RUSTC_WORKSPACE_WRAPPER PATH="$rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
+    RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/cross-rustc" PATH="$rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
         CARGO="$rust/bin/cargo" CARGO_TARGET_DIR="$PWD/.tools/cross" CARGO_INCREMENTAL=0 \
         CARGO_ZIGBUILD_CACHE_DIR="$PWD/.tools/zig" ZIG_GLOBAL_CACHE_DIR="$PWD/.tools/zig" RUSTC_BOOTSTRAP=1 \
-        cargo-zigbuild "$@"
+        cargo-zigbuild "$1" --ignore-rust-version "${@:2}"
 }
 
 # The same, as cheaply as possible.

@@ -11,7 +11,7 @@ env:
   # Nothing is built twice here.
   CARGO_INCREMENTAL: 0
   # The oldest that is supported. A newer one may have new lints, which would fail unrelated changes.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   suites:
@@ -40,7 +40,7 @@ jobs:
     timeout-minutes: 180
     env:
       # Contributors have the latest version, so the weekly run tests with it.
-      RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && matrix.name != 'lint' && 'stable' || '1.95' }}
+      RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && matrix.name != 'lint' && 'stable' || '1.100' }}
     steps:
       # Earlier releases are built from the history.
       - uses: actions/checkout@v7

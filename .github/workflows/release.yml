@@ -11,7 +11,7 @@ permissions:
   contents: read
 env:
   # A release is built with the version that the tests use. The weekly run shows whether the latest one works too.
-  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.95' }}
+  RUSTUP_TOOLCHAIN: ${{ github.event_name == 'schedule' && 'stable' || '1.100' }}
 
 jobs:
   version:

@@ -14,7 +14,7 @@ env:
   # Nothing is built twice here.
   CARGO_INCREMENTAL: 0
   # The oldest that is supported. A newer one may have new lints, which would fail unrelated changes.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   gate:

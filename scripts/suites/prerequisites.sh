@@ -54,8 +54,8 @@ describe_if_missing() {
             echo "Python 3.11 or newer with venv: apt install python3-venv"
         ;;
     node)
-        node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' && command -v npm >&2 ||
-            echo "Node.js 20 or newer with npm: see https://nodejs.org"
+        node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' && command -v npm >&2 ||
+            echo "Node.js 26 or newer with npm: see https://nodejs.org"
         ;;
     chromium)
         # With apt, it is unpacked into .tools/.

@@ -1,11 +1,12 @@
 //! `zonemq fault heal` restores the cluster after any sequence of faults, and the history of the clients is valid.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::task::JoinSet;
 use zonemq_history::event::{EventKind, Operation};
@@ -161,10 +162,7 @@ async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
                 &why
             }
         );
-        assert!(
-            matches!(output.status.code(), Some(0 | 1)),
-            "{words}: {why}"
-        );
+        assert_matches!(output.status.code(), Some(0 | 1), "{words}: {why}");
         set += usize::from(output.status.success());
         tokio::time::sleep(Duration::from_millis(random.random_range(0..300))).await;
         if !output.status.success() && cluster.status().nodes.iter().all(|node| !node.alive) {

@@ -1,5 +1,6 @@
 //! Queues are sharded over several Raft groups (queue groups), but clients and operators still see one service.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::Instant;
@@ -150,7 +151,7 @@ async fn existing_queues_exchange_dead_letters_with_queues_in_new_raft_groups() 
     let policy = json!({"deadLetterTargetArn": new.arn().await, "maxReceiveCount": 1});
     old.set_attribute(RedrivePolicy, &policy.to_string()).await;
     old.receive_one().await;
-    assert!(old.receive().await.is_empty());
+    assert_matches!(old.receive().await[..], []);
     let has_letter = |status: &Status| status.queue_groups.iter().any(|it| it.messages == 1);
     cluster
         .wait_until("a queue group has the letter", has_letter)

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use aws_sdk_sqs::Client;
-use aws_sdk_sqs::error::SdkError;
 use aws_sdk_sqs::operation::create_queue::{CreateQueueError, CreateQueueOutput};
 use aws_sdk_sqs::operation::purge_queue::{PurgeQueueError, PurgeQueueOutput};
 use aws_sdk_sqs::operation::send_message::SendMessageOutput;
@@ -234,12 +233,18 @@ impl Cooldowns {
     }
 }
 
-async fn create(cluster: &TestCluster, name: &str) -> Result<CreateQueueOutput, CreateQueueError> {
+async fn create(
+    cluster: &TestCluster,
+    name: &str,
+) -> Result<CreateQueueOutput, Box<CreateQueueError>> {
     let create = cluster.client(1).create_queue().queue_name(name).send();
-    create.await.map_err(SdkError::into_service_error)
+    create.await.map_err(|it| Box::new(it.into_service_error()))
 }
 
-async fn purge(cluster: &TestCluster, queue: &Queue) -> Result<PurgeQueueOutput, PurgeQueueError> {
+async fn purge(
+    cluster: &TestCluster,
+    queue: &Queue,
+) -> Result<PurgeQueueOutput, Box<PurgeQueueError>> {
     let purge = cluster.client(2).purge_queue().queue_url(&queue.url).send();
-    purge.await.map_err(SdkError::into_service_error)
+    purge.await.map_err(|it| Box::new(it.into_service_error()))
 }

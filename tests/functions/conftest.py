@@ -115,7 +115,7 @@ class Machine:
         port = processes.free_port()
         service = {
             "service": "shop",
-            "provider": {"name": "aws", "runtime": "nodejs20.x", "timeout": TIMEOUT},
+            "provider": {"name": "aws", "runtime": "nodejs24.x", "timeout": TIMEOUT},
             "plugins": ["serverless-offline"],
             "functions": {"charge": {"handler": "handler.handle"}},
             **settings,

@@ -27,7 +27,7 @@ async function send(QueueUrl) {
 }
 
 async function receive(QueueUrl) {
-  for (let empty = 0; empty < 10 && !(hasSentAll && lost().length === 0); ) {
+  for (let empty = 0; empty < 10 && !(hasSentAll && lost().length === 0);) {
     const answer = await attempt(
       sqs.receiveMessage({ QueueUrl, WaitTimeSeconds: 1, MaxNumberOfMessages: 10 }),
     );

@@ -28,7 +28,7 @@ async function send(QueueUrl) {
 }
 
 async function receive(QueueUrl) {
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const wasLast = hasSentAll;
     const answer = await attempt(sqs.receiveMessage({ QueueUrl, WaitTimeSeconds: 2 }));
     for (const { Body, MessageId, ReceiptHandle } of answer?.Messages ?? []) {

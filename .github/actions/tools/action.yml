@@ -10,4 +10,4 @@ runs:
     - uses: actions/setup-python@v7
       with: { python-version: "3.11" }
     - uses: actions/setup-node@v7
-      with: { node-version: 20 }
+      with: { node-version: 26 }

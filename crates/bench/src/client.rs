@@ -158,7 +158,7 @@ fn fill_batch(options: &Options) -> usize {
 /// Takes up to `batch` of the remaining messages, and returns their number.
 fn take(left: &AtomicU64, batch: usize) -> usize {
     let fewer = |left: u64| Some(left.saturating_sub(batch as u64));
-    let before = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fewer);
+    let before = left.try_update(Ordering::Relaxed, Ordering::Relaxed, fewer);
     let before = before.unwrap_or_default();
     usize::try_from(before).unwrap_or(usize::MAX).min(batch)
 }

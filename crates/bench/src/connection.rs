@@ -300,6 +300,8 @@ fn headers(credentials: &Credentials, service: &str, content_type: &'static str)
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -341,10 +343,7 @@ mod tests {
         let call = connection.call(Action::SendMessage, Bytes::new());
         let soon = tokio::time::timeout(RESPONSE_TIMEOUT / 2, call).await;
         let result = soon.expect("no call waits for an answer that cannot come");
-        assert!(
-            matches!(result, Err(CallError::BrokenOff { .. })),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(CallError::BrokenOff { .. }));
         let (again, _stream) = tokio::join!(
             connection.call(Action::SendMessage, Bytes::new()),
             answer_one(&listener)

@@ -243,6 +243,8 @@ fn within<N: TryInto<u64>>(
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// 64 clients that send messages to one queue.
@@ -324,10 +326,10 @@ pub(crate) mod tests {
         assert_eq!(of(Workload::Send, 3, 3), Ok(()));
         let mixed = Workload::Mixed { standing: None };
         assert_eq!(of(mixed, 6, 3), Ok(()));
-        assert!(matches!(
+        assert_matches!(
             of(mixed, 5, 3),
             Err(OptionsError::TooFewClients { each: 2, .. })
-        ));
+        );
         assert!(of(mixed, 1, 1).is_err());
     }
 }

@@ -126,6 +126,8 @@ fn as_rate(count: u64, interval: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::results::tests::results;
 
@@ -153,7 +155,7 @@ mod tests {
         for (x, y) in lines.concat() {
             assert!((56.0..=856.0).contains(&x) && (60.0..=240.0).contains(&y));
         }
-        assert!(points(&svg, "delete").is_empty());
+        assert_matches!(points(&svg, "delete")[..], []);
         assert!(svg.contains("send: 20 messages/s (40 in 2.0 s)"));
     }
 

@@ -23,7 +23,7 @@ pub fn cpu_seconds(pids: &[u32]) -> Option<f64> {
         ticks(&stat)
     });
     let ticks: Option<f64> = each.sum();
-    Some(ticks? / TICKS_PER_SECOND).filter(|_| !pids.is_empty())
+    (!pids.is_empty()).then_some(ticks? / TICKS_PER_SECOND)
 }
 
 /// Resident memory of these processes; `None` if there are none, or one has ended.

@@ -1,5 +1,6 @@
 mod properties;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use serde_json::json;
@@ -65,11 +66,8 @@ fn period_keeps_its_other_minutes_if_one_is_missing_and_a_message_says_so() {
 
 #[test]
 fn other_namespace_is_unsupported_and_an_odd_period_is_invalid() {
-    assert!(matches!(
-        statistics(60, "AWS/S3"),
-        Err(Invalid::Unsupported(_))
-    ));
-    assert!(matches!(statistics(90, "AWS/SQS"), Err(Invalid::Value(_))));
+    assert_matches!(statistics(60, "AWS/S3"), Err(Invalid::Unsupported(_)));
+    assert_matches!(statistics(90, "AWS/SQS"), Err(Invalid::Value(_)));
 }
 
 #[test]
@@ -77,11 +75,8 @@ fn call_with_a_metric_of_a_queue_is_not_left_to_another_emulator() {
     let of_queue = json!({ "Id": "q", "MetricStat": { "Metric": { "Namespace": "AWS/SQS" } } });
     let math = json!({ "Id": "e", "Expression": "2 * q" });
     let ask = |queries| Question::data(&json!({ "MetricDataQueries": queries }));
-    assert!(matches!(ask(json!([math])), Err(Invalid::Unsupported(_))));
-    assert!(matches!(
-        ask(json!([math, of_queue])),
-        Err(Invalid::Value(_))
-    ));
+    assert_matches!(ask(json!([math])), Err(Invalid::Unsupported(_)));
+    assert_matches!(ask(json!([math, of_queue])), Err(Invalid::Value(_)));
 }
 
 #[test]
@@ -95,5 +90,5 @@ fn two_queries_with_the_same_id_are_rejected() {
         )
     };
     assert!(ask(["a", "b"]).is_ok());
-    assert!(matches!(ask(["a", "a"]), Err(Invalid::Value(_))));
+    assert_matches!(ask(["a", "a"]), Err(Invalid::Value(_)));
 }

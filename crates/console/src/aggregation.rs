@@ -153,7 +153,7 @@ async fn publish(
     let mut published = (String::new(), Vec::new());
     let mut shown_at = Instant::now();
     let mut paid_until = shown_at;
-    for round in 1.. {
+    for round in 1..=u64::MAX {
         let at = Instant::now();
         rounds.send_replace(round);
         let _ = timeout_at(at + ROUND_TIMEOUT, responses.all_responded(round, members)).await;

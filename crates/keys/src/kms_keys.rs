@@ -85,6 +85,8 @@ pub fn master_key_name(named: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -100,7 +102,7 @@ mod tests {
         let first = MasterKey::new(Secret::new([0xab; 32]));
         assert_eq!(orders.len(), 2);
         assert_eq!(orders[0].fingerprint(b""), first.fingerprint(b""));
-        assert!(matches!(keys.get("alias/old"), Some(KmsKey::Disabled)));
+        assert_matches!(keys.get("alias/old"), Some(KmsKey::Disabled));
         assert!(keys.get("orders").is_none());
     }
 

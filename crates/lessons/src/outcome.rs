@@ -445,6 +445,8 @@ impl ClientNotes {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn node(id: u64, role: &str, term: u64) -> NodeView {
@@ -470,10 +472,10 @@ mod tests {
             let cluster = [node(1, "leader", 2), node(id, "leader", 3)];
             notes.evaluate(&Check::UpToDateLeader, &cluster)
         };
-        assert!(matches!(led_by(3), Outcome::Seen(_)));
-        assert!(matches!(led_by(2), Outcome::Missed(_)));
+        assert_matches!(led_by(3), Outcome::Seen(_));
+        assert_matches!(led_by(2), Outcome::Missed(_));
         let alone = notes.evaluate(&Check::UpToDateLeader, &[node(1, "leader", 2)]);
-        assert!(matches!(alone, Outcome::NotYet(_)));
+        assert_matches!(alone, Outcome::NotYet(_));
     }
 
     #[test]

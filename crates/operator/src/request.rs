@@ -41,7 +41,7 @@ impl AdminRequest {
 
     /// The body as it is sent. It may be empty.
     pub fn body(&self) -> String {
-        self.json.as_ref().map(Value::to_string).unwrap_or_default()
+        self.json.as_ref().map_or_default(Value::to_string)
     }
 
     /// Reads the `Status` of a node.

@@ -60,3 +60,7 @@ pub mod state;
 pub mod testing;
 pub mod time;
 pub mod topics;
+
+// Only the benchmarks use Criterion, but a development dependency cannot be optional.
+#[cfg(feature = "benchmarks")]
+use criterion as _;

@@ -209,7 +209,7 @@ async fn read(
             FrameContent::Call(Service::Renewal, _, message) => {
                 let request = codec::decode(&message).map_err(io::Error::other)?;
                 let client = server.peers.client(peer, Service::Forward);
-                let grants = client.map(|it| it.renew(&request)).unwrap_or_default();
+                let grants = client.map_or_default(|it| it.renew(&request));
                 send(rpc_id, FrameContent::Reply(codec::encode(&grants).into())).await;
             }
             FrameContent::Call(service, group, message) => {

@@ -344,6 +344,8 @@ fn typical_seconds(millis: [u64; 2]) -> f64 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::bundled::BUNDLED;
     use crate::read::parse;
@@ -382,7 +384,7 @@ mod tests {
         let three = Size::default().places();
         let mut scenario = with_fault("dynamodb", 1);
         let refusal = scenario.check_targets(&three);
-        assert!(matches!(refusal, Err(Impossible::NoTarget { .. })));
+        assert_matches!(refusal, Err(Impossible::NoTarget { .. }));
         scenario.fault[0].kind = Kind::FailService;
         assert_eq!(scenario.check_targets(&three), Err(Impossible::NoCommand));
     }

@@ -46,3 +46,7 @@ pub use operation_name::OperationName;
 pub use other_service::OtherService;
 pub use peek::Peek;
 pub use protocol::OutcomeCode;
+
+// Only the benchmarks use Criterion, but a development dependency cannot be optional.
+#[cfg(feature = "benchmarks")]
+use criterion as _;

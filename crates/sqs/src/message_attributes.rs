@@ -205,7 +205,7 @@ impl AttributeInput<'_> {
         let data_type = data_type.to_owned();
         let value = match base {
             BaseType::String | BaseType::Number => {
-                let text = self.string_value.map(Text::into_string).unwrap_or_default();
+                let text = self.string_value.map_or_default(Text::into_string);
                 if text.is_empty() {
                     return Err(empty_value(name, kind, "String"));
                 }

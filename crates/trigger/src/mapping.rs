@@ -183,7 +183,7 @@ mod tests {
             ("q", 1, 0, Some(1_801), "the timeout must"),
         ] {
             let error = mapping(queue, size, window, timeout).check().err();
-            let error = error.map(|it| it.to_string()).unwrap_or_default();
+            let error = error.map_or_default(|it| it.to_string());
             assert!(error.starts_with(refusal), "{error}");
             assert_eq!(error.is_empty(), refusal.is_empty(), "{error}");
         }

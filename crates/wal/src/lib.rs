@@ -382,3 +382,7 @@ impl Wal {
         }
     }
 }
+
+// Only the benchmarks use Criterion, but a development dependency cannot be optional.
+#[cfg(feature = "benchmarks")]
+use criterion as _;

@@ -5,7 +5,7 @@ pub(crate) mod changes;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::Value;
 use tokio::sync::watch;

@@ -323,8 +323,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         let read = |answer: &Value| Outcome::Received {
             messages: answer["Messages"]
                 .as_array()
-                .map(|messages| messages.iter().map(delivery).collect())
-                .unwrap_or_default(),
+                .map_or_default(|messages| messages.iter().map(delivery).collect()),
         };
         match self.call(operation, "ReceiveMessage", input, read).await {
             (result, Some(Outcome::Received { messages })) => (result, messages),

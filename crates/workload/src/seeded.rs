@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use zonemq_scenario::RandomSource;
 use zonemq_world::Random;
 
@@ -38,7 +38,7 @@ impl Seeded {
 
 impl Random for Seeded {
     fn next_u64(&self) -> u64 {
-        self.draw(RngCore::next_u64)
+        self.draw(Rng::next_u64)
     }
 }
 

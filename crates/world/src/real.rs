@@ -16,8 +16,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rand::rngs::OsRng;
-use rand::{Rng, TryRngCore};
+use rand::RngExt;
+use rand::rand_core::UnwrapErr;
+use rand::rngs::SysRng;
 use rustix::fs::{Mode, OFlags, fsync};
 use rustix::io::{Errno, retry_on_intr};
 use rustix::time::{ClockId, clock_gettime};
@@ -138,17 +139,17 @@ pub struct OsRandom;
 
 impl Random for OsRandom {
     fn next_u64(&self) -> u64 {
-        OsRng.unwrap_err().random()
+        UnwrapErr(SysRng).random()
     }
 
     fn next_u128(&self) -> u128 {
         let mut number = [0_u128];
-        OsRng.unwrap_err().fill(&mut number);
+        UnwrapErr(SysRng).fill(&mut number);
         number[0]
     }
 
     fn fill(&self, numbers: &mut [u64]) {
-        OsRng.unwrap_err().fill(numbers);
+        UnwrapErr(SysRng).fill(numbers);
     }
 
     fn next_label(&self) -> u128 {

@@ -46,10 +46,7 @@ This page is generated from the help texts. To update it, run the unit tests of 
     fn row(arg: &Arg) -> String {
         let code = |text: &str| format!("`{text}`");
         let help = arg.get_long_help().or(arg.get_help());
-        let help = help
-            .map(ToString::to_string)
-            .unwrap_or_default()
-            .replace('\n', " ");
+        let help = help.map_or_default(ToString::to_string).replace('\n', " ");
         let (mut help, mut default) = match help.split_once(" [default: ") {
             Some((help, default)) => (help.to_owned(), default.replacen(']', "", 1)),
             None => (help, String::new()),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use rand::Rng;
+use rand::RngExt;
 use zonemq_node::RulesVersion;
 use zonemq_scenario::RunLength;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use rand::Rng;
+use rand::RngExt;
 use zonemq_bug_injection::Limit;
 use zonemq_scenario::{Scenario, Store};
 

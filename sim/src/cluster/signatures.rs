@@ -1,7 +1,7 @@
 //! Decides whether clients must sign requests, as in half of the runs. A node whose clock is far off then rejects all
 //! of them.
 
-use rand::Rng;
+use rand::RngExt;
 use zonemq_keys::ClusterKey;
 use zonemq_signature::UnixSeconds;
 use zonemq_workload::Credentials;

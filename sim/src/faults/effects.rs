@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::num::NonZero;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_scenario::{Cut, Fault, Kind, Links, Members, NO_DURATION, Network};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use zonemq_recording::micros;
 use zonemq_report::FaultHits;
@@ -402,7 +402,7 @@ impl Injector {
         match fault.kind {
             Kind::Kill if !fault.pause.is_zero() => {
                 for index in &fault.hosts {
-                    let late = fault.pause.mul_f64(self.random.draw(Rng::random::<f64>));
+                    let late = fault.pause.mul_f64(self.random.draw(RngExt::random::<f64>));
                     let at = cluster.now() + late;
                     self.restarts.insert(*index, at);
                 }

@@ -1,6 +1,6 @@
 //! Faults that add, replace and remove nodes, and kill the leader during a membership change.
 
-use rand::Rng;
+use rand::RngExt;
 use zonemq_scenario::Kind;
 
 use super::effects::quality;

@@ -1,6 +1,6 @@
 //! The recovery phase: undoes all faults after the clients have worked.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use zonemq_node::RulesVersion;
 use zonemq_world::World;

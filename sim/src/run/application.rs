@@ -70,7 +70,7 @@ pub(crate) fn tasks(
     for queue in queues.filter(|it| it.has(Feature::Spread)) {
         let random = SimRandom::new(seed, &format!("spread {}", queue.name));
         // A queue that is spread before its first message has no hand-over.
-        let latest = if random.draw(|rng| rand::Rng::random_bool(rng, 0.4)) {
+        let latest = if random.draw(|rng| rand::RngExt::random_bool(rng, 0.4)) {
             busy / 2
         } else {
             Duration::ZERO

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use tokio::time::sleep;
 use zonemq_history::event::{Operation, Outcome};
@@ -64,7 +64,7 @@ pub(crate) fn all_queues(
         let spreading = at_a_random_moment(cluster, recorder, &queue, &random, busy / 2);
         workload::at_most(busy, async move {
             spreading.await;
-            for number in 0_u64.. {
+            for number in 0_u64..=u64::MAX {
                 sleep(up_to(busy / 2, &random)).await;
                 let input = json!({"QueueUrl": Names::default().url(&queue), "Tags": {"change": number.to_string()}});
                 // The invariants must hold whether or not it succeeds.

@@ -161,8 +161,7 @@ fn poll(
     Ok(Poll {
         message: response
             .pointer_mut("/Messages/0")
-            .map(Value::take)
-            .unwrap_or_default(),
+            .map_or_default(Value::take),
         took: operator.now().saturating_sub(began),
         entries: last_index(operator)? - before,
     })

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 use zonemq_faults::{LinkRule, Passage};
 

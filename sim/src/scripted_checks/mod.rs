@@ -40,8 +40,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         let name = args
             .check
             .to_possible_value()
-            .map(|it| it.get_name().to_owned())
-            .unwrap_or_default();
+            .map_or_default(|it| it.get_name().to_owned());
         let groups = GroupsArgs {
             queue_groups: None,
             spread: false,

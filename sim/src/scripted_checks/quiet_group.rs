@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Size, Store};

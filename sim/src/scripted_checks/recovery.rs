@@ -2,7 +2,7 @@
 //! numbers again, which the receiving group has seen. Each message must still arrive once.
 
 use anyhow::Context;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use serde_json::json;
 use zonemq_operator::AdminRequest;

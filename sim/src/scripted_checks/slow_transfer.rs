@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use rand::Rng;
+use rand::RngExt;
 
 use super::operator::Operator;
 use crate::cluster::HostIndex;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use zonemq_faults::LinkRule;
 use zonemq_raft::GroupId;

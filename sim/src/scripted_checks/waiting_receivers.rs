@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::ids::QueueKey;

@@ -10,6 +10,7 @@ mod rollbacks;
 mod scripts;
 mod written_rules;
 
+use std::assert_matches;
 use std::process::{Command, Output};
 use std::sync::Mutex;
 
@@ -299,7 +300,7 @@ fn failing_run_prints_a_replay_command_and_saves_a_history_with_the_violation() 
     let lines = std::fs::read_to_string(&history).expect("a history");
     let history = zonemq_history::read(lines.lines()).expect("a history");
     let verdict = zonemq_history::judge(&history);
-    assert!(matches!(verdict, zonemq_history::Verdict::Violated(..)));
+    assert_matches!(verdict, zonemq_history::Verdict::Violated(..));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 use zonemq_lessons::{BUNDLED, EXERCISES, Rule};
 

@@ -59,7 +59,7 @@ impl Content {
         let dead = send("our-orders").send().await.expect("sent");
         receive(0).await;
         // It was received once, so now it moves.
-        assert!(receive(0).await.messages().is_empty());
+        assert_eq!(receive(0).await.messages(), []);
         send("our-orders").send().await.expect("sent");
         receive(600).await;
         let colour = MessageAttributeValue::builder().data_type("String");

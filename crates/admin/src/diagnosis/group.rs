@@ -128,7 +128,7 @@ pub(super) fn diagnose_group(reports: &Reports<'_>, group: u32) -> GroupDiagnosi
         .filter(|(node, it)| it.leader == Some(*node) && it.copy == ReplicaCopy::Whole);
     let leader = leaders.max_by_key(|(_, it)| it.term);
     let best = leader.or_else(|| reports.longest_log(group));
-    let members = best.map(|(_, it)| it.members.clone()).unwrap_or_default();
+    let members = best.map_or_default(|(_, it)| it.members.clone());
     let mut current = BTreeSet::new();
     let (state, need, reason) = match leader {
         _ if group > 0 && reports.is_bootstrapping() => (

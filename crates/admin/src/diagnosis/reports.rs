@@ -107,8 +107,7 @@ impl<'s> Reports<'s> {
     pub(super) fn silent(&self) -> BTreeSet<u64> {
         let mut all = self
             .longest_log(0)
-            .map(|(_, it)| it.members.all())
-            .unwrap_or_default();
+            .map_or_default(|(_, it)| it.members.all());
         all.extend(self.members().iter().map(|member| member.id));
         all.retain(|node| !self.responds(*node));
         all
@@ -150,9 +149,7 @@ impl<'s> Reports<'s> {
             return voters.map(|member| member.id).collect();
         }
         let placed = self.latest.and_then(|status| queue_group(status, group));
-        placed
-            .map(|it| it.wanted.iter().copied().collect())
-            .unwrap_or_default()
+        placed.map_or_default(|it| it.wanted.iter().copied().collect())
     }
 }
 

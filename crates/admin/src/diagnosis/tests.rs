@@ -1,6 +1,7 @@
 //! Diagnoses of six nodes in three zones. Nodes 1 to 3 vote in the cluster's own group and in queue group 1, nodes 4 to
 //! 6 in queue group 2.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use super::*;
@@ -154,7 +155,7 @@ fn silent_majority_is_recovered_only_if_the_operator_declares_it_destroyed() {
         "{step}"
     );
     let plan = |destroyed: &[u64]| plan_recovery(&statuses, &request(destroyed, &[]));
-    assert!(matches!(plan(&[5]), Err(RecoveryRefused::NotDeclared(_))));
+    assert_matches!(plan(&[5]), Err(RecoveryRefused::NotDeclared(_)));
     assert_eq!(plan(&[4, 5, 6]), Err(RecoveryRefused::Responds(4)));
     let plan = plan(&[5, 6]).unwrap();
     assert_eq!((plan.continued[0].group, plan.continued[0].node), (2, 4));

@@ -1,5 +1,7 @@
 //! A send that may have been acknowledged as a duplicate creates no message that could be lost.
 
+use std::assert_matches;
+
 use zonemq_history::Invariant;
 use zonemq_history::event::{DeadLetters, NewMessage, Settings};
 
@@ -37,7 +39,7 @@ fn loses(mut settings: Settings, requests: impl Fn(&mut HistoryBuilder)) -> bool
     builder.drained("q");
     builder.drained("dead");
     let broken = violated(&builder);
-    assert!(matches!(broken[..], [] | [Invariant::NoLoss]), "{broken:?}");
+    assert_matches!(broken[..], [] | [Invariant::NoLoss], "{broken:?}");
     !broken.is_empty()
 }
 

@@ -1,5 +1,6 @@
 //! Tests the speed of the judge on a long history.
 
+use std::assert_matches;
 use std::time::Instant;
 
 use crate::builder::{HistoryBuilder, fifo};
@@ -32,6 +33,6 @@ fn long_history_is_checked_within_seconds() {
     #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
     let rate = history.calls().len() as f64 / took.as_secs_f64();
     println!("{} calls in {took:?}: {rate:.0}/s", history.calls().len());
-    assert!(matches!(verdict, Verdict::Pass(_)));
+    assert_matches!(verdict, Verdict::Pass(_));
     assert!(cfg!(debug_assertions) || rate > CALLS_A_SECOND);
 }

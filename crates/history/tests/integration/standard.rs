@@ -1,5 +1,7 @@
 //! Histories that break or keep the guarantees of all queues.
 
+use std::assert_matches;
+
 use zonemq_history::event::{DeadLetters, Settings};
 use zonemq_history::{Invariant, Verdict, judge, read};
 
@@ -56,7 +58,7 @@ fn violation_lists_the_calls_of_its_message_and_no_others() {
 #[test]
 fn verdict_is_unknown_if_no_queue_was_drained() {
     let builder = with_one_message(standard());
-    assert!(matches!(judge(&builder.build()), Verdict::Unknown(_)));
+    assert_matches!(judge(&builder.build()), Verdict::Unknown(_));
 }
 
 #[test]

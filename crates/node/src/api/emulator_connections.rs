@@ -71,7 +71,7 @@ mod tests {
 
     /// Answers each request with the number of its connection. The body for the path `/open` never ends.
     async fn emulator(listener: TcpListener) {
-        for number in 1.. {
+        for number in 1..=u32::MAX {
             let mut stream = BufReader::new(listener.accept().await.unwrap().0);
             tokio::spawn(async move {
                 let mut head = String::new();

@@ -106,9 +106,7 @@ impl<'a> Forwarding<'a> {
             connections: &node.emulator_connections,
             origin_check: &node.origin_check,
             plain_http: node.config.plain_http,
-            failing: (node.config.faults.as_ref())
-                .map(ActiveFaults::failing_services)
-                .unwrap_or_default(),
+            failing: (node.config.faults.as_ref()).map_or_default(ActiveFaults::failing_services),
         })
     }
 

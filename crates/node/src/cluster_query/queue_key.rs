@@ -105,7 +105,7 @@ pub(crate) async fn queue_named(
                 )));
             }
             let advice = names::advice(router, &queue).await;
-            let advice = advice.map(|it| format!(". {it}")).unwrap_or_default();
+            let advice = advice.map_or_default(|it| format!(". {it}"));
             Err(Refusal::not_found(format!(
                 "there is no queue {name}{advice}"
             )))

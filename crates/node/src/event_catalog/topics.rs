@@ -120,7 +120,7 @@ impl SubscriberInfo {
             queue_arn: server.is_none().then(|| subscription.queue.arn()),
             raw: subscription.form == DeliveryFormat::Raw,
             pending,
-            counts: own.map(|it| it.counts).unwrap_or_default(),
+            counts: own.map_or_default(|it| it.counts),
             reason,
             needs_attention,
             waiting,

@@ -332,6 +332,8 @@ impl ActiveFaults {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use zonemq_faults::{ClientRule, DiskRule, LinkRule, Passage};
 
     use super::*;
@@ -440,10 +442,7 @@ mod tests {
                 effects: vec![effect],
                 ..cut(1, 1, 2, None)
             };
-            assert!(matches!(
-                injected.post(fault),
-                Err(FaultError::OutOfRange(..))
-            ));
+            assert_matches!(injected.post(fault), Err(FaultError::OutOfRange(..)));
         }
         let last = cut(u64::MAX, 1, 2, None);
         let too_long = Fault {
@@ -451,10 +450,7 @@ mod tests {
             ..cut(1, 1, 2, None)
         };
         for fault in [last, too_long] {
-            assert!(matches!(
-                injected.post(fault),
-                Err(FaultError::OutOfRange(..))
-            ));
+            assert_matches!(injected.post(fault), Err(FaultError::OutOfRange(..)));
         }
         for number in 1..=100 {
             assert_eq!(injected.post(cut(number, 1, 2, None)), Ok(number));

@@ -56,7 +56,7 @@ async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) ->
 }
 
 async fn chaos_report(State(injected): State<ActiveFaults>) -> Json<Report> {
-    Json(injected.chaos().map(Chaos::report).unwrap_or_default())
+    Json(injected.chaos().map_or_default(Chaos::report))
 }
 
 /// New remaining time of a fault.

@@ -194,6 +194,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimeoutStream<S> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::sync::atomic::AtomicUsize;
     use std::task::Wake;
 
@@ -234,8 +235,7 @@ mod tests {
         advance(IDLE_TIMEOUT * 2).await;
         tokio::task::yield_now().await;
         assert_eq!(woken.0.load(Relaxed), 1);
-        assert!(
-            matches!(read(&mut timeout_stream), Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::TimedOut)
+        assert_matches!(read(&mut timeout_stream), Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::TimedOut
         );
     }
 }

@@ -248,6 +248,8 @@ fn is_below(name: &str, domain: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use axum::http::HeaderName;
 
     use super::*;
@@ -318,7 +320,7 @@ mod tests {
             "127.0.0.1.evil.example",
         ] {
             let refused = check("127.0.0.1", &[("host", host)]);
-            assert!(matches!(refused, Err(OriginError::Host(_))), "{host}");
+            assert_matches!(refused, Err(OriginError::Host(_)), "{host}");
             assert_eq!(check("10.0.0.1", &[("host", host)]), Ok(()), "{host}");
         }
         assert_eq!(check("127.0.0.1", &[]), Ok(()));

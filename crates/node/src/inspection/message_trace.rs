@@ -127,7 +127,7 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
         let group = &service.group;
         let past =
             group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
-        let sent = past.await.map(|past| past.found).unwrap_or_default();
+        let sent = past.await.map_or_default(|past| past.found);
         // A message that was moved back from a dead-letter queue also shares its content, but is no copy.
         let published = sent
             .iter()

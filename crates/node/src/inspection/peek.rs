@@ -120,8 +120,7 @@ async fn peek_all(
         };
         let found = part["messages"]
             .as_array_mut()
-            .map(std::mem::take)
-            .unwrap_or_default();
+            .map_or_default(std::mem::take);
         if let Ok(next) = serde_json::from_value(part["tally"].take()) {
             match &mut tally {
                 Some(tally) => tally.add(next),

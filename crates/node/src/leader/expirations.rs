@@ -69,6 +69,8 @@ fn due_commands(state: &State, now: Millis) -> Vec<Command> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use zonemq_queue::cluster::rules::RulesVersion;
     use zonemq_queue::queues::attributes::Tags;
     use zonemq_queue::testing::{self, LoggedState};
@@ -104,7 +106,7 @@ mod tests {
         ] {
             logged.execute(command).unwrap();
         }
-        assert!(due_commands(&logged.state, Millis(329_999)).is_empty());
+        assert_matches!(due_commands(&logged.state, Millis(329_999))[..], []);
 
         logged.now = Millis(330_000);
         let commands = due_commands(&logged.state, logged.now);
@@ -112,7 +114,7 @@ mod tests {
         for command in commands {
             logged.execute(command).unwrap();
         }
-        assert!(due_commands(&logged.state, logged.now).is_empty());
+        assert_matches!(due_commands(&logged.state, logged.now)[..], []);
         assert_eq!(logged.state.messages(), 1);
     }
 }

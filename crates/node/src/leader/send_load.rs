@@ -103,6 +103,8 @@ impl Streaks {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use zonemq_queue::testing::queue_key;
 
     use super::*;
@@ -120,13 +122,13 @@ mod tests {
     fn a_queue_is_spread_after_ten_busy_periods_in_a_row() {
         let (mut streaks, load) = (Streaks::default(), [("busy", 64), ("calm", 63)]);
         for _ in 0..9 {
-            assert!(judge(&mut streaks, &load, false).is_empty());
+            assert_matches!(judge(&mut streaks, &load, false)[..], []);
         }
-        assert!(judge(&mut streaks, &[("busy", 1)], false).is_empty());
+        assert_matches!(judge(&mut streaks, &[("busy", 1)], false)[..], []);
         for _ in 0..9 {
-            assert!(judge(&mut streaks, &load, false).is_empty());
+            assert_matches!(judge(&mut streaks, &load, false)[..], []);
         }
-        assert!(judge(&mut streaks, &[], false).is_empty());
+        assert_matches!(judge(&mut streaks, &[], false)[..], []);
         assert_eq!(judge(&mut streaks, &load, false), ["busy"]);
     }
 

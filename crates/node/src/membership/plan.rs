@@ -282,6 +282,8 @@ fn difference(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// `1a` votes in zone a, `4d?` is a learner, `2b!` votes and does not respond, `3c-` is drained.
@@ -343,7 +345,7 @@ mod tests {
             assert!(refused.to_string().contains("--zone b"), "{refused}");
         }
         let to_a_dead_one = voters("1a 2b! 3c 4b?!", Change::Replace(2));
-        assert!(matches!(to_a_dead_one, Err(PlanError::NobodyElse { .. })));
+        assert_matches!(to_a_dead_one, Err(PlanError::NobodyElse { .. }));
         assert_eq!(voters("1a 2b", Change::Remove(2)), Ok(vec![1]));
         assert_eq!(
             voters("1a 2b? 3c", Change::Remove(2)),
@@ -400,17 +402,11 @@ mod tests {
     #[test]
     fn changes_that_endanger_the_majority_or_unbalance_the_zones_are_rejected() {
         let lost = voters("1a 2b! 3c! 4b?", Change::Replace(2));
-        assert!(matches!(
-            lost,
-            Err(PlanError::NoMajority { answering: 1, .. })
-        ));
+        assert_matches!(lost, Err(PlanError::NoMajority { answering: 1, .. }));
         let dead = voters("1a 2b! 3c! 4a 5b", Change::Remove(5));
-        assert!(matches!(dead, Err(PlanError::NoMajorityLeft { .. })));
+        assert_matches!(dead, Err(PlanError::NoMajorityLeft { .. }));
         let unbalanced = voters("1a 2b 3c 4a?", Change::Replace(3));
-        assert!(
-            matches!(unbalanced, Err(PlanError::Unbalanced(_))),
-            "{unbalanced:?}"
-        );
+        assert_matches!(unbalanced, Err(PlanError::Unbalanced(_)));
         assert_eq!(
             voters("1a 2b 3c", Change::Remove(9)),
             Err(PlanError::Unknown(9))

@@ -34,6 +34,8 @@ impl Unresponsive {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -44,10 +46,10 @@ mod tests {
             let now = start + Duration::from_secs(second);
             unresponsive.record(now, silent)
         };
-        assert!(record(0, &[2]).is_empty());
+        assert_matches!(record(0, &[2])[..], []);
         assert_eq!(record(10, &[2, 3]), [2]);
         assert_eq!(record(20, &[2, 3]), [3]);
-        assert!(record(21, &[]).is_empty());
+        assert_matches!(record(21, &[])[..], []);
         assert!(record(22, &[2]).is_empty(), "it has answered");
         assert_eq!(record(32, &[2]), [2]);
     }

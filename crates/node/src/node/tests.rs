@@ -3,6 +3,7 @@
 #[path = "../../tests/integration/config.rs"]
 mod config;
 
+use std::assert_matches;
 use std::path::Path;
 
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
@@ -104,10 +105,7 @@ async fn revoked_permission_denies_new_requests_but_not_repeated_ones_that_have_
     execute(&node, send).await;
     for request in requests_of_a_guest(20) {
         let reply = reply_to(&node, request).await;
-        assert!(
-            matches!(reply, Err(CommandError::AccessDenied(_))),
-            "{reply:?}"
-        );
+        assert_matches!(reply, Err(CommandError::AccessDenied(_)));
     }
     node.shutdown().await;
 }

@@ -135,8 +135,7 @@ impl Monitor {
             .collect(),
             problems: ranking.problems(),
             failing_services: (first.and_then(|it| ranking.report_of(it)))
-                .map(|it| it.failing_services.clone())
-                .unwrap_or_default(),
+                .map_or_default(|it| it.failing_services.clone()),
         };
         let has_started = ranking.len() >= nodes.len();
         (self.standby).all_but(ranking.undisputed_leader().filter(|_| has_started));

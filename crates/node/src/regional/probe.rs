@@ -130,8 +130,7 @@ async fn report(
             link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION),
         },
         failing_services: (node.config.faults.as_ref())
-            .map(ActiveFaults::failing_services_for_router)
-            .unwrap_or_default(),
+            .map_or_default(ActiveFaults::failing_services_for_router),
     };
     ([(FREE_CONNECTIONS, "")], Json(report))
 }

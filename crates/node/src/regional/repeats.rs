@@ -88,7 +88,7 @@ impl Attempts {
             Identity::Other(Repeatable {
                 id,
                 earlier_attempts: self.failed,
-                first_lease: self.first_lease_ends.map(rest).unwrap_or_default(),
+                first_lease: self.first_lease_ends.map_or_default(rest),
             })
         })
     }

@@ -90,7 +90,7 @@ impl Router {
                 self.await_channels(command).await?;
             }
         }
-        let id = Some(id).filter(|_| !is_injected(Bug::RepeatedUnderANewId));
+        let id = (!is_injected(Bug::RepeatedUnderANewId)).then_some(id);
         let requester = requester.filter(|by| by.verified.is_some());
         let reply = self.execute_under(id, home, command, requester).await?;
         if Spread::told_by(&reply).is_some() || reply == Err(CommandError::NeedsDirectory) {

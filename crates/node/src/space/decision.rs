@@ -151,6 +151,8 @@ fn pausable_followers(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use FreeSpace::{Ample, Full, Low};
 
     use super::super::memory_levels::tests::{levels, three};
@@ -171,7 +173,7 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!(paused([10, 100, 10], &[Ample; 3]), [2]);
-        assert!(paused([10, 99, 10], &[Ample; 3]).is_empty());
+        assert_matches!(paused([10, 99, 10], &[Ample; 3])[..], []);
         assert!(
             paused([400, 400, 410], &[Ample; 3]).is_empty(),
             "deletes must reach all"

@@ -20,12 +20,10 @@ pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
             leader: route.current_report().map(|it| it.leader),
             term: report.map_or(0, |it| it.term),
             committed_index: report.map_or(0, |it| it.committed_index),
-            voters: report.map(|it| it.members.all_voters()).unwrap_or_default(),
-            learners: report
-                .map(|it| it.members.learners.clone())
-                .unwrap_or_default(),
+            voters: report.map_or_default(|it| it.members.all_voters()),
+            learners: report.map_or_default(|it| it.members.learners.clone()),
             wanted: wanted_voters(&members, route.id).to_vec(),
-            behind: report.map(|it| it.behind.clone()).unwrap_or_default(),
+            behind: report.map_or_default(|it| it.behind.clone()),
             messages: report.map_or(0, |it| it.messages),
             refuses_sends: report.is_some_and(|it| it.refuses_sends),
         };

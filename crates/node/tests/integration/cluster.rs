@@ -155,7 +155,7 @@ impl Cluster {
             .method(method)
             .uri(format!("http://{}{path}", self.api))
             .header("content-type", "application/json");
-        let body = body.map(|body| body.to_string()).unwrap_or_default();
+        let body = body.map_or_default(|body| body.to_string());
         self.signed(request, "zonemq", body).await
     }
 

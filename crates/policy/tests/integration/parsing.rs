@@ -1,5 +1,7 @@
 //! Accepted policies, and the errors for others.
 
+use std::assert_matches;
+
 use zonemq_policy::{Kind, Policy, PolicyError};
 
 #[test]
@@ -68,8 +70,8 @@ fn unsupported_elements_are_rejected_with_their_position() {
         let message = refused(statement);
         assert!(message.contains(expected), "{message}");
     }
-    assert!(matches!(Policy::parse("{"), Err(PolicyError::Json(_))));
-    assert!(matches!(Policy::parse("{}"), Err(PolicyError::Shape(_))));
+    assert_matches!(Policy::parse("{"), Err(PolicyError::Json(_)));
+    assert_matches!(Policy::parse("{}"), Err(PolicyError::Shape(_)));
 }
 
 /// Policies that AWS accepts, in the form in which common tools write them.
@@ -163,6 +165,6 @@ fn unsupported_aws_condition_keys_are_accepted_and_listed() {
     }
     for key in ["aws:PrincipalTag", "sns:Colour", "SourceVpce", "ec2:"] {
         let refused = policy(key).expect_err(key);
-        assert!(matches!(refused, PolicyError::ConditionKey { .. }), "{key}");
+        assert_matches!(refused, PolicyError::ConditionKey { .. }, "{key}");
     }
 }

@@ -46,7 +46,7 @@ impl<const N: usize> Columns<N> {
             let (min, max) = values.fold((i64::MAX, i64::MIN), |(min, max), it| {
                 (min.min(it), max.max(it))
             });
-            let width = u64::BITS - max.abs_diff(min).leading_zeros();
+            let width = max.abs_diff(min).bit_width();
             bases[column] = min.cast_unsigned();
             widths[column] = u8::try_from(width).expect("at most 64");
             bits += 64 + width as usize * rows.len();

@@ -93,7 +93,7 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
         None => {
             // The key is less than all others: the first page now starts with it.
             let first = pages.pop_first();
-            let first = first.map(|(_, page)| page).unwrap_or_default();
+            let first = first.map_or_default(|(_, page)| page);
             pages.insert(key.clone(), first);
             return page_for(pages, key, memory);
         }

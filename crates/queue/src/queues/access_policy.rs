@@ -144,7 +144,7 @@ pub(crate) fn without_statement(
 /// A policy with the `Allow` statements that `before` has and `after` lacks. `None` if there are none.
 pub(super) fn withdrawn(before: Option<&str>, after: Option<&str>) -> Option<String> {
     let mut policy = parsed(before)?;
-    let kept = parsed(after).as_ref().map(statements).unwrap_or_default();
+    let kept = parsed(after).as_ref().map_or_default(statements);
     let mut removed = statements(&policy);
     removed.retain(|it| it["Effect"] == "Allow" && !kept.contains(it));
     if removed.is_empty() {

@@ -1,5 +1,6 @@
 //! A publish obeys the results of filter policies that the leader has logged with it.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -122,7 +123,7 @@ fn publish_that_meets_an_untried_policy_changes_nothing_and_succeeds_under_the_s
 
     // The FIFO topic would drop the message if a refused try had used up its deduplication id.
     logged.evaluate_filters(&mut batch.requests[0]);
-    assert!(matches!(apply(&mut logged, &batch), Ok(Outcome::Sent(_))));
+    assert_matches!(apply(&mut logged, &batch), Ok(Outcome::Sent(_)));
     assert_eq!(visible(&logged), [("a", 1), ("all", 1)]);
 }
 

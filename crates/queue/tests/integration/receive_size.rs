@@ -1,5 +1,7 @@
 //! Receives with a limit in bytes.
 
+use std::assert_matches;
+
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::testing::{LoggedState, create_queue, message, queue_key, receive};
@@ -18,8 +20,7 @@ fn receive_stops_before_its_limit_in_bytes_but_takes_at_least_one_message() {
         let mut batch = logged.next_batch(receive(queue.clone(), 10));
         batch.requests[0].max_bytes = Some(2_500);
         let reply = logged.apply(&batch).0.remove(0);
-        assert!(
-            matches!(&reply, Ok(Outcome::Received(it)) if it.len() == expected),
+        assert_matches!(&reply, Ok(Outcome::Received(it)) if it.len() == expected,
             "{expected}: {reply:?}"
         );
     }

@@ -1,6 +1,8 @@
 //! Random commands on a standard queue give the same results as a naive model, which scans a list of messages.
 //! Replicas that apply the same commands end up in the same state.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command, Cooldown, Outcome, Reply};
@@ -362,7 +364,7 @@ fn at_most_120_000_messages_are_in_flight() {
     for _ in 0..IN_FLIGHT_LIMIT / 240 {
         fixture.execute(send(240)).expect("sent");
         let received = fixture.execute(receive(240, 0)).expect("received");
-        assert!(matches!(received, Outcome::Received(messages) if messages.len() == 240));
+        assert_matches!(received, Outcome::Received(messages) if messages.len() == 240);
     }
     fixture.execute(send(10)).expect("sent");
 
@@ -379,5 +381,5 @@ fn at_most_120_000_messages_are_in_flight() {
     );
     fixture.stamp = fixture.stamp + Seconds(30);
     let received = fixture.execute(receive(10, 0)).expect("received");
-    assert!(matches!(received, Outcome::Received(messages) if messages.len() == 10));
+    assert_matches!(received, Outcome::Received(messages) if messages.len() == 10);
 }

@@ -306,6 +306,8 @@ impl BackupReader {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn sample() -> Vec<u8> {
@@ -331,15 +333,16 @@ mod tests {
         let file = sample();
         assert_eq!(checked(&file).unwrap().bytes, file.len() as u64);
         for length in 0..file.len() {
-            assert!(
-                matches!(checked(&file[..length]), Err(BackupError::Incomplete(_))),
+            assert_matches!(
+                checked(&file[..length]),
+                Err(BackupError::Incomplete(_)),
                 "{length}"
             );
         }
-        assert!(matches!(
+        assert_matches!(
             checked(&[&file[..], b"x"].concat()),
             Err(BackupError::Damaged { .. })
-        ));
+        );
     }
 
     #[test]

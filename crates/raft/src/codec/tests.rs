@@ -7,6 +7,7 @@ pub(crate) mod queue_groups;
 mod topics;
 mod wire;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -208,10 +209,7 @@ fn reply_encoding_is_stable() {
 fn trailing_bytes_are_rejected() {
     let mut bytes = encode(&batch());
     bytes.push(0);
-    assert!(matches!(
-        decode::<Batch>(&bytes),
-        Err(DecodeError::TrailingBytes(1))
-    ));
+    assert_matches!(decode::<Batch>(&bytes), Err(DecodeError::TrailingBytes(1)));
 }
 
 #[test]

@@ -120,6 +120,7 @@ pub(crate) fn decode(message: &Bytes) -> Result<AppendRequest, AppendError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeSet;
 
     use super::*;
@@ -174,7 +175,7 @@ mod tests {
             assert!(decode(&message.slice(..length)).is_err(), "{length}");
         }
         let long = Bytes::from([message.as_ref(), b"x"].concat());
-        assert!(matches!(decode(&long), Err(AppendError::Length)));
+        assert_matches!(decode(&long), Err(AppendError::Length));
     }
 
     #[test]

@@ -334,6 +334,8 @@ impl SnapshotFile {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use zonemq_world::real::RealWorld;
     use zonemq_world::{Disk, OpenMode, World};
 
@@ -354,7 +356,7 @@ mod tests {
             for damaged in [&intact[..at], &zeroed, &flipped] {
                 std::fs::write(&path, damaged).unwrap();
                 let found = read(&file, &Progress::default()).await;
-                assert!(matches!(found, Err(SnapshotError::Damaged(_))), "{at}");
+                assert_matches!(found, Err(SnapshotError::Damaged(_)), "{at}");
             }
         }
     }

@@ -294,6 +294,7 @@ impl Iterator for Merge {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeSet;
     use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -404,6 +405,6 @@ mod tests {
         };
         assert_eq!(cut(&locations, 15), [3, 2]);
         assert_eq!(cut(&locations, 10), [3, 1, 1]);
-        assert!(cut(&[], 10).is_empty());
+        assert_matches!(cut(&[], 10)[..], []);
     }
 }

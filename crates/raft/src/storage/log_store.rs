@@ -465,6 +465,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use openraft::storage::RaftLogStorageExt;
 
     use super::*;
@@ -487,7 +489,7 @@ mod tests {
             read.map(|entry| entry.log_id.index).collect()
         };
         let purged = log.read(4, 8, READ_BYTES).await;
-        assert!(matches!(purged, Err(ReadLogError::Purged(4, 6))));
+        assert_matches!(purged, Err(ReadLogError::Purged(4, 6)));
         assert!(log.limited_get_log_entries(4, 8).await.is_err());
         assert_eq!(indexes(log.limited_get_log_entries(6, 8).await), [6, 7]);
         // Here openraft expects the rest of the range.

@@ -1,5 +1,7 @@
 //! Tests logs that have lost data, and replicas with a wrong state.
 
+use std::assert_matches;
+
 use tokio::sync::oneshot;
 use zonemq_wal::Record;
 
@@ -69,7 +71,7 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
     let (site, mut nodes) = Site::with_queue().await;
     for (sequence, body) in [(2, "short"), (3, "a longer one")] {
         let sent = propose(&nodes, send(sequence, body)).await;
-        assert!(matches!(sent, Ok(Outcome::Sent(_))));
+        assert_matches!(sent, Ok(Outcome::Sent(_)));
     }
     assert_equal_state(&nodes).await;
     let odd = leader_known_to(&nodes[&1]).await % 3 + 1;
@@ -81,7 +83,7 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
     let traffic = async {
         loop {
             let sent = propose(&nodes, send(sequence, "more")).await;
-            assert!(matches!(sent, Ok(Outcome::Sent(_))));
+            assert_matches!(sent, Ok(Outcome::Sent(_)));
             sequence += 1;
             // The hashes of old states are forgotten, so the replica must not fall far behind.
             caught_up(&nodes).await;
@@ -95,7 +97,7 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
     assert!(is_so(&ended), "{ended:?}");
     odd.stop().await;
     let sent = propose(&nodes, send(sequence, "after it")).await;
-    assert!(matches!(sent, Ok(Outcome::Sent(_))));
+    assert_matches!(sent, Ok(Outcome::Sent(_)));
     assert_equal_state(&nodes).await;
     stop_all(nodes).await;
 }

@@ -1,5 +1,7 @@
 //! Tests nodes that are started again with an empty disk.
 
+use std::assert_matches;
+
 use zonemq_raft::{CopyState, RecoveryError};
 
 use super::*;
@@ -55,9 +57,9 @@ async fn recovery_after_a_majority_lost_its_disks_requires_an_operator() {
     nodes[&2].assert_not_elected().await;
 
     let from_empty = nodes[&1].group.recover_from(3).await;
-    assert!(matches!(from_empty, Err(RecoveryError::Empty(3))));
+    assert_matches!(from_empty, Err(RecoveryError::Empty(3)));
     let from_itself = nodes[&2].group.recover_from(2).await;
-    assert!(matches!(from_itself, Err(RecoveryError::Whole)));
+    assert_matches!(from_itself, Err(RecoveryError::Whole));
     nodes[&1].group.recover_from(2).await.unwrap();
     assert_eq!(messages_at(&nodes).await, 10);
     for node in nodes.values() {

@@ -7,6 +7,7 @@ mod rollbacks;
 mod silent_clients;
 mod wake_ups;
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, UdpSocket};
 use std::ops::Range;
@@ -271,7 +272,7 @@ async fn propose(nodes: &BTreeMap<u64, TestNode>, request: Request) -> Reply {
 async fn send_some(nodes: &BTreeMap<u64, TestNode>, sequences: Range<u64>, body: &'static str) {
     for sequence in sequences {
         let sent = propose(nodes, send(sequence, body)).await;
-        assert!(matches!(sent, Ok(Outcome::Sent(_))));
+        assert_matches!(sent, Ok(Outcome::Sent(_)));
     }
 }
 
@@ -319,7 +320,7 @@ async fn assert_equal_state(nodes: &BTreeMap<u64, TestNode>) {
 async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
     let (site, mut nodes) = Site::with_queue().await;
     let first = propose(&nodes, send(2, "one")).await;
-    assert!(matches!(&first, Ok(Outcome::Sent(sent)) if sent[0].is_ok()));
+    assert_matches!(&first, Ok(Outcome::Sent(sent)) if sent[0].is_ok());
     assert_equal_state(&nodes).await;
 
     stop_all(nodes).await;
@@ -331,10 +332,7 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
         request(3, Command::GetQueueAttributes { queue: queue() }),
     )
     .await;
-    assert!(
-        matches!(&described, Ok(Outcome::Described(description)) if description.visible == 1),
-        "{described:?}"
-    );
+    assert_matches!(&described, Ok(Outcome::Described(description)) if description.visible == 1);
     assert_equal_state(&nodes).await;
     stop_all(nodes).await;
 }

@@ -1,5 +1,7 @@
 //! Tests nodes that host several groups.
 
+use std::assert_matches;
+
 use zonemq_queue::command::Cooldown;
 use zonemq_queue::testing;
 
@@ -87,10 +89,7 @@ impl Cluster {
         if let Command::SendMessages { messages, .. } = &mut command {
             messages[0].content.body = body;
         }
-        assert!(matches!(
-            self.execute(group, command).await,
-            Outcome::Sent(_)
-        ));
+        assert_matches!(self.execute(group, command).await, Outcome::Sent(_));
     }
 
     /// The bodies of up to ten messages.

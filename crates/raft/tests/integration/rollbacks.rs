@@ -1,5 +1,6 @@
 //! Tests nodes that are started from an old copy of a data directory.
 
+use std::assert_matches;
 use std::fs;
 
 use zonemq_raft::{CopyState, DuplicateNode, ExclusionReason};
@@ -43,7 +44,7 @@ async fn a_duplicate_node_stops_and_the_original_continues() {
     second.stop().await;
 
     let sent = propose(&nodes, send(2, "one")).await;
-    assert!(matches!(sent, Ok(Outcome::Sent(_))));
+    assert_matches!(sent, Ok(Outcome::Sent(_)));
     assert_equal_state(&nodes).await;
     let first = &nodes[&3].peers;
     assert_eq!(

@@ -1,5 +1,6 @@
 //! Tests that entries wake no task that has nothing to do with them.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -28,7 +29,7 @@ async fn entries_do_not_wake_a_task_that_waits_for_the_end_of_a_follower() {
         assert!(polls.get() < 10, "{polls:?} polls for 40 entries");
         follower.stop().await;
         let reason = timeout(TIMEOUT, waiting.next()).await;
-        assert!(matches!(reason, Ok(Some(StopReason::Failed(_)))));
+        assert_matches!(reason, Ok(Some(StopReason::Failed(_))));
     }
     stop_all(nodes).await;
 }

@@ -1,5 +1,7 @@
 //! Valid and invalid signatures.
 
+use std::assert_matches;
+
 use bytes::Bytes;
 use http::{HeaderValue, Request};
 use proptest::prelude::*;
@@ -98,10 +100,7 @@ fn changing_one_signed_byte_invalidates_the_signature() {
     ];
     for (index, change) in changes.into_iter().enumerate() {
         let refusal = refused(change);
-        assert!(
-            matches!(refusal, Refusal::Mismatch { .. }),
-            "{index}: {refusal}"
-        );
+        assert_matches!(refusal, Refusal::Mismatch { .. }, "{index}: {refusal}");
     }
     let message = refused(|request| set(request, "host", "proxy")).to_string();
     assert!(
@@ -113,7 +112,7 @@ fn changing_one_signed_byte_invalidates_the_signature() {
 #[test]
 fn a_wrong_body_hash_is_rejected() {
     let refusal = refused(|request| set(request, "x-amz-content-sha256", "UNSIGNED-PAYLOAD"));
-    assert!(matches!(refusal, Refusal::Mismatch { .. }));
+    assert_matches!(refusal, Refusal::Mismatch { .. });
 }
 
 #[test]
@@ -141,18 +140,18 @@ fn missing_and_duplicate_parts_are_reported() {
         (("/aws4_request", ""), "5 slash-delimited"),
     ] {
         let refusal = refused(|request| edit_authorization(request, change.0, change.1));
-        assert!(matches!(refusal, Refusal::Incomplete(_)), "{refusal}");
+        assert_matches!(refusal, Refusal::Incomplete(_), "{refusal}");
         assert!(refusal.to_string().contains(named), "{refusal}");
     }
     let twice = refused(|request| {
         let header_value = request.headers()["authorization"].clone();
         request.headers_mut().append("authorization", header_value);
     });
-    assert!(matches!(twice, Refusal::Incomplete(_)));
+    assert_matches!(twice, Refusal::Incomplete(_));
     let both = refused(|request| {
         *request.uri_mut() = http::Uri::from_static("/?X-Amz-Signature=00");
     });
-    assert!(matches!(both, Refusal::Incomplete(_)));
+    assert_matches!(both, Refusal::Incomplete(_));
 }
 
 #[test]
@@ -310,7 +309,7 @@ fn signatures_are_verified_with_the_headers_of_a_proxy() {
     ] {
         let refused = signer(&proxied(path, host, added), NOW);
         let refused = refused.expect_err("nobody says what was called");
-        assert!(matches!(refused, Refusal::Mismatch { .. }), "{refused}");
+        assert_matches!(refused, Refusal::Mismatch { .. }, "{refused}");
     }
 }
 

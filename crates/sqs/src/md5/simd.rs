@@ -123,7 +123,7 @@ fn words(lanes: &[Padded<'_>; LANES], index: usize) -> [Word; 16] {
 /// Four words of one text, in little-endian order as the RFC requires.
 fn four_words(bytes: &[u8; 16]) -> u32x4 {
     let words = bytes.as_chunks::<4>().0;
-    u32x4::new(std::array::from_fn(|word| u32::from_le_bytes(words[word])))
+    u32x4::from_array(std::array::from_fn(|word| u32::from_le_bytes(words[word])))
 }
 
 fn sum_of_lane(state: &State, lane: usize) -> Md5Sum {

@@ -58,7 +58,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
             changes.push((handle, timeout));
             Subject::Visibility(handle, timeout)
         });
-        entries.add(entry.id.map(Text::into_string).unwrap_or_default(), verdict);
+        entries.add(entry.id.map_or_default(Text::into_string), verdict);
     }
     let command = if changes.is_empty() {
         Command::GetQueueUrl { queue }

@@ -51,7 +51,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
             handles.push(handle);
             Subject::Delivery(handle)
         });
-        entries.add(entry.id.map(Text::into_string).unwrap_or_default(), verdict);
+        entries.add(entry.id.map_or_default(Text::into_string), verdict);
     }
     let command = if handles.is_empty() {
         Command::GetQueueUrl { queue }

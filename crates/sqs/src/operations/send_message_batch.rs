@@ -53,7 +53,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let mut messages = Vec::with_capacity(entries.len());
     let mut verdicts = Vec::with_capacity(entries.len());
     for (position, mut entry) in entries.into_iter().enumerate() {
-        let id = entry.id.take().map(Text::into_string).unwrap_or_default();
+        let id = entry.id.take().map_or_default(Text::into_string);
         let checked = if entry.has_body() {
             entry.check(caller, &queue)
         } else {

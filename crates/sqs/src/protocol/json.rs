@@ -101,9 +101,7 @@ pub(super) fn write_error(error: &Error) -> Bytes {
         framework_message,
     };
     // Never fails: there are only strings.
-    serde_json::to_vec(&body)
-        .map(Bytes::from)
-        .unwrap_or_default()
+    serde_json::to_vec(&body).map_or_default(Bytes::from)
 }
 
 fn unknown(message: &str) -> Error {

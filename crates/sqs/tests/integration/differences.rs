@@ -1,5 +1,6 @@
 //! The known differences from AWS: one test for each row of the table in the README.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -111,7 +112,7 @@ const DIFFERENCES: &[Difference] = &[
                 server.send_body(&queue, body);
             }
             assert_eq!(server.bodies(&queue), sent);
-            assert!(server.bodies(&queue).is_empty());
+            assert_matches!(server.bodies(&queue)[..], []);
         },
     ),
     ("a short poll checks the whole queue", |server| {

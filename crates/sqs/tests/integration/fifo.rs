@@ -1,5 +1,7 @@
 //! The rules of FIFO queues: deduplication, order, message groups and receive attempts.
 
+use std::assert_matches;
+
 use serde_json::{Value, json};
 
 use crate::server::{Server, arn, over_both};
@@ -152,7 +154,7 @@ fn a_receive_attempt_id_returns_the_same_messages_again() {
         server.after_seconds(20);
         assert_eq!(server.bodies(&queue), [""; 0]);
         server.delete(&queue, &again[0]);
-        assert!(server.receive(&queue, &attempt).is_empty());
+        assert_matches!(server.receive(&queue, &attempt)[..], []);
     });
 }
 

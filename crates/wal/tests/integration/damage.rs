@@ -1,5 +1,6 @@
 //! Tests missing files, and a log whose disk has failed.
 
+use std::assert_matches;
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -71,7 +72,7 @@ fn missing_segments_are_detected() {
         let disk = world.fake_disk().copy();
         disk.forget(&segments[1]);
         let opened = last_index(&world.with_disk(disk)).await;
-        assert!(matches!(opened, Err(OpenError::SegmentMissing { path }) if path == segments[1]));
+        assert_matches!(opened, Err(OpenError::SegmentMissing { path }) if path == segments[1]);
     });
 }
 
@@ -85,13 +86,13 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
         assert!(failure.borrow().is_none());
 
         world.fake_disk().fail_syncs();
-        assert!(matches!(append(&wal, 1).await, Err(WalFailed::Disk(_))));
+        assert_matches!(append(&wal, 1).await, Err(WalFailed::Disk(_)));
         failure.changed().await.expect("it is told");
         assert!(failure.borrow_and_update().is_some());
 
         // The disk works again, but data that it has dropped stays lost.
         world.fake_disk().heal();
-        assert!(matches!(append(&wal, 2).await, Err(WalFailed::Disk(_))));
+        assert_matches!(append(&wal, 2).await, Err(WalFailed::Disk(_)));
         assert_eq!(world.fake_disk().paths().len(), 2 + END_MARK_FILES.len());
     });
 }
@@ -105,10 +106,9 @@ fn a_log_fails_when_its_files_are_removed() {
         assert!(wal.check_files().await.is_none());
         let current = world.fake_disk().segments().pop().expect("a segment");
         world.fake_disk().forget(&current);
-        assert!(
-            matches!(wal.check_files().await, Some(WalFailed::Removed(path)) if path == current)
+        assert_matches!(wal.check_files().await, Some(WalFailed::Removed(path)) if path == current
         );
-        assert!(matches!(append(&wal, 1).await, Err(WalFailed::Removed(_))));
+        assert_matches!(append(&wal, 1).await, Err(WalFailed::Removed(_)));
     });
 }
 
@@ -140,6 +140,6 @@ fn a_closed_log_refuses_appends() {
         let (wal, _) = Wal::open(&world, options()).await.expect("a new log");
         let other = wal.clone();
         wal.close().await;
-        assert!(matches!(append(&other, 0).await, Err(WalFailed::Closed)));
+        assert_matches!(append(&other, 0).await, Err(WalFailed::Closed));
     });
 }

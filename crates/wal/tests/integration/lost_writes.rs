@@ -3,6 +3,7 @@
 
 mod without_marks;
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -301,8 +302,7 @@ fn damage_to_the_newest_segment_does_not_excuse_a_missing_older_one() {
         let (disk, older) = (world.fake_disk(), world.fake_disk().segments().remove(1));
         disk.forget(&older);
         disk.forget(&newest(&world));
-        assert!(
-            matches!(opened(&world).await, Err(OpenError::SegmentMissing { path }) if path == older)
+        assert_matches!(opened(&world).await, Err(OpenError::SegmentMissing { path }) if path == older
         );
     });
 }
@@ -347,10 +347,7 @@ fn a_segment_of_another_log_is_refused() {
         let foreign = other.fake_disk().edit(&newest(&other), std::mem::take);
         own.fake_disk()
             .edit(&newest(&own), |bytes| *bytes = foreign);
-        assert!(matches!(
-            opened(&own).await,
-            Err(OpenError::ForeignSegment { .. })
-        ));
+        assert_matches!(opened(&own).await, Err(OpenError::ForeignSegment { .. }));
     });
 }
 

@@ -111,8 +111,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
         x_title: args.x_title.clone(),
         teaches: variants
             .first()
-            .map(|it| it.scenario.teaches.clone())
-            .unwrap_or_default(),
+            .map_or_default(|it| it.scenario.teaches.clone()),
         keys: args.set.iter().map(|it| it.key().to_owned()).collect(),
         figures: args.figures.clone(),
         plot: match args.plot {

@@ -312,9 +312,7 @@ impl Service {
             .await
             .ok()
             .filter(|it| it.status.is_success() && !it.text.is_empty());
-        let advice = advice
-            .map(|it| format!(". {}", it.text))
-            .unwrap_or_default();
+        let advice = advice.map_or_default(|it| format!(". {}", it.text));
         Err(Failure::Usage(format!(
             "there is no {kind} {name}: add --create to create it{advice}"
         )))

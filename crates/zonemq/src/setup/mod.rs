@@ -69,7 +69,7 @@ impl SetupPlan {
 
     pub(crate) fn functions(&self) -> Functions {
         let file = self.file.as_ref();
-        file.map(|it| it.functions().clone()).unwrap_or_default()
+        file.map_or_default(|it| it.functions().clone())
     }
 
     /// The setting of the file that asks to keep messages, with its line.

@@ -7,7 +7,7 @@ use console::measure_text_width;
 pub(crate) fn with_header(header: impl Into<Row>) -> Table {
     let mut table = Table::new();
     table
-        .load_preset(presets::UTF8_FULL_CONDENSED)
+        .load_style(presets::UTF8_FULL_CONDENSED)
         .set_header(header);
     table
 }
@@ -56,7 +56,7 @@ impl Fitted<'_> {
         }
         let mut table = Table::new();
         table
-            .load_preset(presets::NOTHING)
+            .load_style(presets::NOTHING)
             .set_content_arrangement(ContentArrangement::Dynamic)
             .set_width(width);
         table.set_header(shown.iter().map(|column| self.header[*column]));

@@ -61,7 +61,7 @@ pub(crate) enum BadRule {
         at: usize,
         advice: String,
     },
-    #[error("the rule is no expression{}: {problem}", at.map(|at| format!(" at character {at}")).unwrap_or_default())]
+    #[error("the rule is no expression{}: {problem}", at.map_or_default(|at| format!(" at character {at}")))]
     Syntax { at: Option<usize>, problem: String },
     #[error("the rule cannot be evaluated for {inputs}: {problem}")]
     Evaluation { inputs: String, problem: String },

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use tokio::sync::oneshot;
 use zonemq_admin::diagnosis::RecoveryRequest;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 use zonemq_queue::ids::MessageId;
 use zonemq_raft::GroupId;

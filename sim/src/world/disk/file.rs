@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::SECTOR_BYTES;
 use super::sparse::Sparse;
@@ -196,7 +196,7 @@ impl FileState {
     }
 
     /// Flips a bit in a byte that is not zero. Returns the byte's position.
-    pub(crate) fn flip_bit(&mut self, rng: &mut impl Rng) -> Option<u64> {
+    pub(crate) fn flip_bit(&mut self, rng: &mut impl RngExt) -> Option<u64> {
         let places = self.durable.places_of_data();
         if places.is_empty() {
             return None;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use zonemq_scenario::{DiskSettings, Kind};
 use zonemq_wal::{Record, RegionKind, regions};
@@ -106,7 +106,7 @@ impl DiskState {
         files.filter(|(path, _)| path.extension().is_some_and(|it| it == "log"))
     }
 
-    fn end_of_log(&self, spared_after: Duration, rng: &mut impl Rng) -> Option<Place> {
+    fn end_of_log(&self, spared_after: Duration, rng: &mut impl RngExt) -> Option<Place> {
         let (path, file) = self.newest_segments().next()?;
         let last = file.end_of_data(spared_after).checked_sub(1)?;
         let farthest = *[0, 512, 4096, 16_384].choose(rng)?;
@@ -133,7 +133,7 @@ impl DiskState {
         })
     }
 
-    fn any_place(&self, rng: &mut impl Rng) -> Option<Place> {
+    fn any_place(&self, rng: &mut impl RngExt) -> Option<Place> {
         let files: Vec<_> = self.data_files().collect();
         let &(path, file) = files.choose(rng)?;
         let end = file.end_of_data(Duration::MAX);
@@ -150,7 +150,7 @@ impl DiskState {
     }
 
     /// Random bytes, or a block of another file, which can have valid checksums.
-    fn foreign_block(&self, own: &Path, size: u16, rng: &mut impl Rng) -> Vec<u8> {
+    fn foreign_block(&self, own: &Path, size: u16, rng: &mut impl RngExt) -> Vec<u8> {
         let source = self
             .any_place(rng)
             .filter(|it| it.path != own && rng.random_bool(0.5));
@@ -167,7 +167,7 @@ impl DiskState {
         kind: Kind,
         place: &Place,
         spared_after: Duration,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
     ) -> Option<String> {
         let (path, byte) = (&place.path, place.byte);
         let size = *BLOCK_BYTES.choose(rng)?;

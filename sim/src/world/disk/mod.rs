@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::sleep;
 use zonemq_scenario::DiskSettings;
 use zonemq_wal::END_MARK_FILES;

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use zonemq_faults::DiskRule;
 use zonemq_world::DiskFile;
 

@@ -38,8 +38,7 @@ impl Machine {
 fn value(text: &str, name: &str) -> String {
     let mut lines = text.lines().filter_map(|line| line.split_once(':'));
     let line = lines.find(|(key, _)| key.trim() == name);
-    line.map(|(_, value)| value.trim().to_owned())
-        .unwrap_or_default()
+    line.map_or_default(|(_, value)| value.trim().to_owned())
 }
 
 fn memory(text: &str) -> u64 {
@@ -64,7 +63,7 @@ fn file_system(mounts: &str, folder: &Path) -> String {
     });
     let above = mounts.filter(|(place, _)| folder.starts_with(place));
     let deepest = above.max_by_key(|(place, _)| place.components().count());
-    deepest.map(|(_, kind)| kind.to_owned()).unwrap_or_default()
+    deepest.map_or_default(|(_, kind)| kind.to_owned())
 }
 
 #[cfg(test)]

@@ -259,6 +259,7 @@ impl Drop for Driver {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::net::SocketAddr;
     use std::pin::pin;
 
@@ -301,7 +302,7 @@ mod tests {
             link.ping(None);
         }
         assert!(driver.now_or_never().is_some());
-        assert!(matches!(call.await, Err(NoResponse::Failed(_))));
+        assert_matches!(call.await, Err(NoResponse::Failed(_)));
     }
 
     #[tokio::test]
@@ -311,7 +312,7 @@ mod tests {
         frame::put(&mut bytes, Kind::Closed, 0, |_| ());
         node.write_all(&bytes).await.unwrap();
         let (open, _) = tokio::join!(biased; call(&link), driver.run());
-        assert!(matches!(open, Err(NoResponse::NotExecuted)));
-        assert!(matches!(call(&link).await, Err(NoResponse::NotExecuted)));
+        assert_matches!(open, Err(NoResponse::NotExecuted));
+        assert_matches!(call(&link).await, Err(NoResponse::NotExecuted));
     }
 }

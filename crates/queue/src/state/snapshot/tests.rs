@@ -1,5 +1,7 @@
 //! Tests snapshots: round trips, damaged chunks, and the stability of the format.
 
+use std::assert_matches;
+
 use super::*;
 use crate::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use crate::cluster::members::{Member, MemberCommand, NodeAddresses, NodeRole};
@@ -175,10 +177,7 @@ fn missing_duplicate_and_extra_snapshot_chunks_are_detected() {
         })
     );
     let twice = chunks.iter().chain(&chunks[count - 1..]).cloned();
-    assert!(matches!(
-        assemble(twice),
-        Err(AssemblyError::OutOfOrder { .. })
-    ));
+    assert_matches!(assemble(twice), Err(AssemblyError::OutOfOrder { .. }));
     assert_eq!(assemble([]), Err(AssemblyError::Incomplete { chunks: 0 }));
 }
 

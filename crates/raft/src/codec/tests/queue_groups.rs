@@ -101,7 +101,8 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) -> Outcome<Con
     };
     let logged = batch.logged_at(std::iter::repeat(place));
     let replies = state.apply(&batch, &logged).replies.into_iter();
-    replies.map(Result::unwrap).last().unwrap()
+    let mut replies: Vec<_> = replies.map(Result::unwrap).collect();
+    replies.pop().unwrap()
 }
 
 fn checksum(state: &State) -> u32 {

@@ -237,6 +237,8 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use bytes::Bytes;
     use zonemq_queue::command::{Batch, Command, Request};
     use zonemq_queue::ids::{QueueKey, RequestId, SessionId};
@@ -411,9 +413,6 @@ mod tests {
             log_id: LogId::new_term_index(1, 1),
             payload: EntryPayload::Normal(Payload(Bytes::from_static(&[BATCH, 200, 0, 0, 0, 1]))),
         });
-        assert!(
-            matches!(seen.kind, EntryKind::Unreadable { .. }),
-            "{seen:?}"
-        );
+        assert_matches!(seen.kind, EntryKind::Unreadable { .. }, "{seen:?}");
     }
 }

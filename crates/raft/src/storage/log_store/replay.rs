@@ -76,6 +76,7 @@ impl LogStore {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeSet;
 
     use futures_util::{TryStreamExt, stream};
@@ -176,7 +177,7 @@ mod tests {
         log.limit_tail(0);
 
         let entries = log.try_get_log_entries(0..64).await.unwrap();
-        assert!(matches!(entries[0].payload, EntryPayload::Membership(_)));
+        assert_matches!(entries[0].payload, EntryPayload::Membership(_));
         assert_eq!(entries.iter().filter(|it| is_marker(it)).count(), 63);
     }
 }

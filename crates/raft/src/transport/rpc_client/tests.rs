@@ -1,5 +1,6 @@
 //! Tests the RPC client against a peer that the test plays, with connections in memory and paused time.
 
+use std::assert_matches;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Mutex as StdMutex;
@@ -153,7 +154,7 @@ async fn dropping_an_rpc_stream_cancels_it_on_the_peer() {
     drop(receiver);
     let reset = next_frame(&mut peer).await;
     assert_eq!(reset.rpc_id, opened.rpc_id);
-    assert!(matches!(reset.content, FrameContent::Reset(_)));
+    assert_matches!(reset.content, FrameContent::Reset(_));
 }
 
 /// Starts a call, and returns it with its request on the peer's side.
@@ -215,7 +216,7 @@ async fn dropping_an_rpc_cancels_it_on_the_peer() {
     calling.abort();
     let reset = next_frame(&mut peer).await;
     assert_eq!(reset.rpc_id, asked.rpc_id);
-    assert!(matches!(reset.content, FrameContent::Reset(_)));
+    assert_matches!(reset.content, FrameContent::Reset(_));
     assert!(client.pending.locked().is_empty());
 }
 

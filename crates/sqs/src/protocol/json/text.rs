@@ -46,7 +46,7 @@ impl Formatter for TextFormatter {
 
 /// A bit for each byte that must be escaped.
 fn special_bytes(block: [u8; 16]) -> u32 {
-    let block = u8x16::new(block);
+    let block = u8x16::from_array(block);
     let is = |byte| block.simd_eq(u8x16::splat(byte));
     let is_control = block.min(u8x16::splat(0x1f)).simd_eq(block);
     (is_control | is(b'"') | is(b'\\')).to_bitmask()

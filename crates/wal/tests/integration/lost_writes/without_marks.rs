@@ -1,5 +1,7 @@
 //! Logs whose end marks are missing or old, as after a time under a release that writes none.
 
+use std::assert_matches;
+
 use super::*;
 
 /// Appends like a release that neither reads nor writes end marks.
@@ -176,6 +178,6 @@ fn a_new_segment_without_its_header_does_not_excuse_a_missing_older_one() {
         disk.edit(&newest(&world), |bytes| bytes[..4096].fill(0));
         disk.forget(&disk.segments()[0]);
         let refusal = opened(&world).await;
-        assert!(matches!(refusal, Err(OpenError::NotASegment { .. })));
+        assert_matches!(refusal, Err(OpenError::NotASegment { .. }));
     });
 }

@@ -30,6 +30,8 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use zonemq_admin::responses::{DiskSpace, ReplicaCopy, Role};
 
     use super::super::tests::node;
@@ -45,7 +47,7 @@ mod tests {
             ..ClusterStatus::default()
         };
         status.nodes[0].role = Some(Role::Leader);
-        assert!(status.disk_advice().is_empty());
+        assert_matches!(status.disk_advice()[..], []);
         status.nodes[1].disk = Some(DiskSpace {
             free_bytes: 9 << 20,
             reserve_bytes: 64 << 20,

@@ -21,7 +21,7 @@ pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
             .ok()?;
         response.json::<Diagnosis>().ok()
     };
-    let named = asked.await.map(|it| it.groups).unwrap_or_default();
+    let named = asked.await.map_or_default(|it| it.groups);
     for (group, named) in diagnosis
         .groups
         .iter_mut()

@@ -177,8 +177,7 @@ async fn from_node(
         let text = text
             .ok()
             .and_then(Result::ok)
-            .map(Collected::to_bytes)
-            .unwrap_or_default();
+            .map_or_default(Collected::to_bytes);
         return Err(refusal(
             node,
             head.status,

@@ -173,7 +173,7 @@ impl Follower {
     }
 
     async fn until_possible(&self, mapping: &Enabled) -> Triggers {
-        let mut report_at = Some(Instant::now() + REPORT_AFTER).filter(|_| !self.is_quiet);
+        let mut report_at = (!self.is_quiet).then_some(Instant::now() + REPORT_AFTER);
         loop {
             match self.check(mapping).await {
                 Ok(triggers) => return triggers,

@@ -173,7 +173,7 @@ impl WithArgs {
             surroundings::warn_of_third_servers(emulator, self.port);
         }
         surroundings::warn(self.port, self.region.is_some());
-        let functions = queues.map(|it| it.functions.clone()).unwrap_or_default();
+        let functions = queues.map_or_default(|it| it.functions.clone());
         Ok(Runner::new(
             up,
             self.command.clone(),

@@ -1,5 +1,7 @@
 //! Tests of what chaos decides, and of what it concludes from the traffic.
 
+use std::assert_matches;
+
 use super::*;
 
 fn request(command: &'static str, bodies: &[u64]) -> Request {
@@ -32,7 +34,7 @@ fn request_that_is_not_repeated_is_no_proven_mistake() {
     ledger.observe(&request("SendMessages", &[2]));
     assert_eq!(proofs(&ledger), [false]);
     ledger.observe(&request("SendMessages", &[3, 1]));
-    assert!(proofs(&ledger).is_empty());
+    assert_matches!(proofs(&ledger)[..], []);
 }
 
 /// The positions of those batches whose last entry fails.
@@ -79,7 +81,7 @@ fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_ma
     let mut ledger = Ledger::default();
     ledger.duplicated(handles, request("ReceiveMessages", &[]).example(None));
     ledger.rejected_batch("DeleteMessageBatch", &format!("{0} {0}", handles[0]));
-    assert!(proofs(&ledger).is_empty());
+    assert_matches!(proofs(&ledger)[..], []);
     ledger.rejected_batch(
         "DeleteMessageBatch",
         &format!("{} {}", handles[1], handles[0]),
@@ -88,5 +90,5 @@ fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_ma
     ledger.used(&handles[1]);
     assert_eq!(proofs(&ledger), [false]);
     ledger.used(&handles[0]);
-    assert!(proofs(&ledger).is_empty());
+    assert_matches!(proofs(&ledger)[..], []);
 }

@@ -88,10 +88,9 @@ fn each_subscriber_has_its_own_backlog_even_if_all_bodies_are_equal() {
         dead_letter_source: None,
     }));
     let mut figures = Measurements::default();
-    assert!(
-        requests
-            .measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle]))
-            .is_empty()
+    assert_eq!(
+        requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle])),
+        [] as [std::string::String; 0]
     );
     let [idle, quick] = [0, 1].map(|at| figures.figures()["queues"][at].take());
     assert_eq!([&idle["backlog_end"], &quick["backlog_peak"]], [2, 1]);

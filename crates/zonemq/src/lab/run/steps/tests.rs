@@ -1,5 +1,7 @@
 //! Tests of the translation of scenario faults into `zonemq fault` commands.
 
+use std::assert_matches;
+
 use zonemq_scenario::{Fault, Origin};
 use zonemq_workload::Seeded;
 
@@ -104,5 +106,5 @@ fn ring_partition_keeps_neighbors_connected() {
         Kind::Ring.partitions(&[1, 2, 3, 4]),
         [[[1], [3]], [[2], [4]]]
     );
-    assert!(Kind::Ring.partitions(&[1, 2]).is_empty());
+    assert_matches!(Kind::Ring.partitions(&[1, 2])[..], []);
 }

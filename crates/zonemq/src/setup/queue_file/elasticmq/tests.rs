@@ -1,5 +1,6 @@
 //! Tests of the conversion of `ElasticMQ` settings to SQS attributes.
 
+use std::assert_matches;
 use std::io::ErrorKind;
 
 use super::*;
@@ -241,8 +242,7 @@ fn unsupported_elasticmq_server_settings_cause_a_warning() {
         ("queues = [a, a]", "defines a twice"),
     ] {
         let warnings = parsed(text).expect(text).warnings;
-        assert!(
-            matches!(&warnings[..], [only] if only.contains(expected)),
+        assert_matches!(&warnings[..], [only] if only.contains(expected),
             "{text}: {warnings:?}"
         );
     }

@@ -2,6 +2,7 @@
 
 mod properties;
 
+use std::assert_matches;
 use std::fmt::Write;
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -50,7 +51,7 @@ fn as_json(value: &Value) -> serde_json::Value {
 fn assert_values(cases: &[(&str, serde_json::Value)]) {
     for (text, expected) in cases {
         let (value, warnings) = read(text).expect(text);
-        let value = value.as_ref().map(as_json).unwrap_or_default();
+        let value = value.as_ref().map_or_default(as_json);
         assert_eq!((&value, warnings), (expected, vec![]), "{text}");
     }
 }
@@ -155,8 +156,7 @@ fn skipped_hocon_input_causes_a_warning() {
         ("b {} a {}", "`a` is read as a setting of its own"),
     ] {
         let (_, warnings) = read(text).expect(text);
-        assert!(
-            matches!(&warnings[..], [only] if only.contains(expected)),
+        assert_matches!(&warnings[..], [only] if only.contains(expected),
             "{warnings:?}"
         );
     }
