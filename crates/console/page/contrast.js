@@ -103,10 +103,10 @@ export class ContrastView {
       player.preview(this.runs[at][0].recording, "start");
       verdict.hidden = true;
     }
-    // Resolves when the verdicts are shown.
-    this.decided = new Promise((done) => {
-      this.decide = done;
-    });
+    /** @type {PromiseWithResolvers<void>} Resolves when the verdicts are shown. */
+    const verdicts = Promise.withResolvers();
+    this.decided = verdicts.promise;
+    this.decide = verdicts.resolve;
   }
 
   close() {
