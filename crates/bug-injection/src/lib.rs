@@ -258,6 +258,8 @@ bugs! {
     /// Nothing waits for a message that the home of a spread FIFO queue passes on to its owner: neither the publish, nor a
     /// later send or purge.
     OwnerNotAwaited = "owner-not-awaited",
+    /// A receive waits for a partition that is yet to be created, although the home has messages.
+    MissingPartitionAwaited = "missing-partition-awaited",
     /// A group refuses the messages for a partition that it has not got yet.
     MissingPartitionRefuses = "missing-partition-refuses",
     /// A home that a recovery has set back imposes its old settings on the partitions.

@@ -1,15 +1,16 @@
 //! The moments in the life of a spread queue that random runs hardly reach: receivers that wait while it is spread, a
-//! hand-over that takes minutes, a publish while its home is slow, a node that remembers a deleted queue, and the loss of a
-//! group.
+//! partition that comes late, a hand-over that takes minutes, a publish while its home is slow, a node that remembers a
+//! deleted queue, and the loss of a group.
 
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 use zonemq_faults::{LinkRule, Passage};
+use zonemq_operator::AdminRequest;
 use zonemq_raft::GroupId;
 
-use super::operator::{Operator, Pending, sqs};
+use super::operator::{Operator, Pending, Request, sqs};
 use crate::cluster::HostIndex;
 use crate::script::Scripted;
 
@@ -30,6 +31,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let result = waiting_receivers(&mut operator, &standard)
         .context("long poll")
         .and_then(|()| group_stalled(&mut operator, &standard).context("group stalled"))
+        .and_then(|()| late_partition(&mut operator).context("late partition"))
         .and_then(|()| fifo.hand_over(&mut operator).context("hand-over"))
         .and_then(|()| fifo.slow_home(&mut operator).context("slow home"))
         .and_then(|()| {
@@ -112,6 +114,44 @@ fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
         "the last receiver got nothing"
     );
     operator.pass(2 * SECOND)
+}
+
+/// While a slow group has not created its partition, receives get the messages of the home, and empty ones end in time.
+fn late_partition(operator: &mut Operator) -> anyhow::Result<()> {
+    let mut names = (0..1_000).map(|number| format!("late-{number}"));
+    let queue = names
+        .find(|it| operator.is_home(HOME, it))
+        .context("no name belongs to the home")?;
+    operator.sqs("CreateQueue", &queue, json!({}))?;
+    for _ in 0..6 {
+        operator.sqs("SendMessage", &queue, json!({"MessageBody": "m"}))?;
+    }
+    let slow = operator.hosts_of(OTHER);
+    operator.set_sync_delay(&slow, 8 * SECOND);
+    // The response would wait for the partition.
+    let spread = Request::Admin(AdminRequest::spread(&queue, None, None));
+    let _spreading = operator.begin(operator.contact, spread);
+    operator.pass(SECOND)?;
+    let start = operator.now();
+    for (number, wait_seconds) in [0, 0, 0, 1, 1, 1, 0, 1].into_iter().enumerate() {
+        let input = json!({"WaitTimeSeconds": wait_seconds, "VisibilityTimeout": 43_200});
+        let response = operator.sqs("ReceiveMessage", &queue, input)?;
+        ensure!(
+            response["Messages"][0].is_object() == (number < 6),
+            "of six messages, receive {number} got {response}"
+        );
+    }
+    ensure!(
+        operator.now() < start + 3 * SECOND,
+        "receives have waited for the missing partition"
+    );
+    ensure!(
+        matches!(operator.views_of(&queue)[..], [_, Some(_), None]),
+        "the partition was not late"
+    );
+    operator.set_sync_delay(&slow, Duration::ZERO);
+    operator.pass(10 * SECOND)?;
+    operator.settle()
 }
 
 fn delay_disks_of_home(operator: &Operator, delay: Duration) {

@@ -251,6 +251,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::HomeKeepsReceivers
         | Bug::WaitNotRenewed
         | Bug::OwnerNotAwaited
+        | Bug::MissingPartitionAwaited
         | Bug::NameReusedEarly
         | Bug::QueueIdIgnored => "groups spread-queues",
         Bug::LeadershipNotConfirmed => "play stale-read --without confirm-leadership",

@@ -95,7 +95,8 @@ pub(crate) struct WaitingReceiver {
 pub(crate) enum LeaderReply {
     /// The command was executed, or a receiver's wait time has passed without a message.
     Done(Reply),
-    /// There is no message yet, and the receiver waits, under a new request id.
+    /// There is no message yet, and the receiver waits, under a new request id. A router gives the same reply for a
+    /// partition that is missing.
     NothingYet,
     /// There may be a message for a receiver that waited, which must ask again.
     Ready,

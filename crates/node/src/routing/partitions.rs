@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
@@ -61,7 +62,8 @@ impl<'r> Partitions<'r> {
 
     /// Executes a command in one partition. The reply is `QueueDoesNotExist` only if the queue is gone. If only the
     /// partition is missing, the command is repeated there until the request timeout, under the same id, since an
-    /// earlier attempt may still take effect.
+    /// earlier attempt may still take effect. A receive without an earlier attempt gets `NothingYet` instead: a missing
+    /// partition has no messages, and under overload it can take longer to arrive than a receive may last.
     pub(super) async fn attempt(
         self,
         route: &Route,
@@ -82,6 +84,11 @@ impl<'r> Partitions<'r> {
             let at_home = router.check(self.home(), &question, None).await?;
             if !matches!(at_home, Err(CommandError::IsSpread(it)) if it.id == self.spread.id) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
+            } else if matches!(command, Command::ReceiveMessages { .. })
+                && !request.was_repeated()
+                && !is_injected(Bug::MissingPartitionAwaited)
+            {
+                return Ok(LeaderReply::NothingYet);
             } else if since.elapsed() >= router.request_timeout {
                 return Err(Unavailable::because(&format!(
                     "Queue group {} has not got its partition of the queue yet. The request may be sent again.",

@@ -79,7 +79,14 @@ impl<'r> Partitions<'r> {
         ) {
             self.put_earlier_attempt_first(command, &mut routes).await?;
         }
-        match self.attempt_while_served(routes[0], command).await? {
+        let mut first_reply = self.attempt_while_served(routes[0], command).await?;
+        if first_reply == LeaderReply::NothingYet {
+            // A missing partition knows neither the policy nor the wait time. The home always has both.
+            routes.retain(|it| it.id != self.home().id);
+            routes.insert(0, self.home());
+            first_reply = self.attempt_while_served(routes[0], command).await?;
+        }
+        match first_reply {
             LeaderReply::NothingWithin(wait_time) => {
                 let deadline = since + Duration::from_secs(wait_time.0.into());
                 if Resumable::is_resumed() && deadline <= Instant::now() {
@@ -214,16 +221,17 @@ impl<'r> Partitions<'r> {
         done(LeaderReply::nothing())
     }
 
-    /// Receives from one partition. Returns `None` if it has no message, or is at its limit of messages in flight.
+    /// Receives from one partition. Returns `None` if it has no message, is at its limit of messages in flight, or is
+    /// missing.
     async fn try_partition(
         self,
         route: &Route,
         command: &Command,
     ) -> Result<Option<Reply>, Unavailable> {
         match self.attempt_while_served(route, command).await? {
-            LeaderReply::NothingWithin(_) | LeaderReply::Done(Err(CommandError::OverLimit)) => {
-                Ok(None)
-            }
+            LeaderReply::NothingYet
+            | LeaderReply::NothingWithin(_)
+            | LeaderReply::Done(Err(CommandError::OverLimit)) => Ok(None),
             reply if reply == LeaderReply::nothing() => Ok(None),
             reply => done(reply).map(Some),
         }
