@@ -112,6 +112,7 @@ impl Software {
 
 async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -> turmoil::Result {
     config.marks = FolderMark::all_of(&config.data, |file| world.disk().has(file));
+    let disk = world.disk().clone();
     let end = match Node::start(AnyWorld::new(world), config).await {
         Ok(node) => {
             let mut news = node.group_news();
@@ -144,7 +145,7 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
             }
         }
         Err(error) => End {
-            cause: cause_of(&error),
+            cause: cause_of(&error, disk.reads_fail()),
             reason: format!("does not start: {error}"),
         },
     };
@@ -153,8 +154,10 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
     std::future::pending().await
 }
 
-fn cause_of(error: &StartError) -> Cause {
+fn cause_of(error: &StartError, reads_fail: bool) -> Cause {
     match error {
+        // openraft reads the log when it starts, and its error does not tell a failed read from unusable data.
+        StartError::Group(GroupError::Raft(_)) if reads_fail => Cause::Other,
         StartError::NoMember(_) => Cause::Removed,
         StartError::UnsupportedRules(_) => Cause::UnsupportedRules,
         StartError::Log(OpenError::Disk(_))

@@ -242,6 +242,10 @@ impl SimDisk {
         state.durable_names.clone_from(&state.names);
     }
 
+    pub(crate) fn reads_fail(&self) -> bool {
+        self.locked().faults.reads_fail
+    }
+
     /// Changes what the disk does wrong.
     pub(crate) fn set_faults(&self, change: impl FnOnce(&mut DiskFaults)) {
         change(&mut self.locked().faults);
