@@ -37,6 +37,7 @@ use rounds::{Brokers, Scale};
 /// `ZONEMQ_BIN` names the program under test.
 #[derive(Debug, Parser)]
 #[command(name = "bench-peers")]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 struct Cli {
     #[command(flatten)]
     output: RecordArgs,
