@@ -10,6 +10,7 @@ pub(crate) mod early_close;
 mod empty_continue;
 pub(crate) mod listener;
 pub(crate) mod origin_check;
+mod peeked_stream;
 pub(crate) mod plain_http;
 pub(crate) mod protocols;
 pub(crate) mod refusal;

@@ -3,13 +3,13 @@
 use std::io;
 use std::sync::Arc;
 
-use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::mpsc;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_world::AnyStream;
 
 use super::connection_limit::{ConnectionPermit, ConnectionUsage};
 use super::connection_timeouts::ConnectionRequests;
+use super::peeked_stream::PeekedStream;
 use super::tls_acceptor::{TLS_HANDSHAKE, TlsServer};
 
 /// The first byte of the link of a regional router. Neither HTTP nor TLS begins with it.
@@ -39,9 +39,8 @@ impl Protocols {
     pub(super) async fn open(self, mut accepted: Accepted) -> io::Result<Option<Opened>> {
         let mut first = None;
         if self.tls.is_some() || self.links.is_some() {
-            // The buffer holds only the inspected byte, so later reads bypass it.
-            let mut stream = BufReader::with_capacity(1, accepted.stream);
-            first = stream.fill_buf().await?.first().copied();
+            let (byte, stream) = PeekedStream::peek(accepted.stream).await?;
+            first = byte;
             accepted.stream = Box::new(stream);
         }
         Ok(match (first, self.tls, self.links) {
