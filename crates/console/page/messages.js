@@ -73,9 +73,7 @@ function searchResult({ matching, messages, is_complete: isComplete }) {
 }
 
 function drawPage(page) {
-  const { messages, more, searched, now_millis: now } = page;
-  // A node of the last release counts only its page.
-  const tally = page.tally ?? { matching: messages.length, messages: searched, is_complete: !more };
+  const { messages, more, tally, now_millis: now } = page;
   last = page.last;
   const count =
     search !== ""
@@ -96,7 +94,7 @@ function drawPage(page) {
   byId("messages-next").hidden = !more || (!hasNext && tally.is_complete);
   say(byId("messages-next"), hasNext ? "Next page" : "Search further");
   byId("messages-first").hidden = after === null;
-  showGroups(after === null ? page.tally : undefined, now);
+  showGroups(after === null ? tally : undefined, now);
   table.classList.toggle(
     "no-groups",
     messages.every((it) => it.message_group === null),

@@ -44,9 +44,6 @@ pub struct RecoveryPlan {
     pub diagnosis: Diagnosis,
     /// Why steps have failed in this attempt.
     pub failures: Vec<String>,
-    /// Always true. The command line of 0.6 sends [`RecoveryRequest::shown`] only then.
-    #[serde(default)]
-    pub checks_shown: bool,
 }
 
 impl RecoveryPlan {
@@ -189,7 +186,6 @@ pub fn plan_recovery(
         without_data,
         diagnosis,
         failures: Vec::new(),
-        checks_shown: true,
     };
     // A group in an unknown state may turn out to need the backup of a destroyed node.
     if !plan.without_data.is_empty() || !plan.is_complete() {

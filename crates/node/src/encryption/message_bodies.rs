@@ -79,7 +79,7 @@ impl Encryption {
                 messages.iter_mut().map(|it| &mut it.content).collect(),
             ),
             Command::Publish { topic, messages } => (
-                group.read(|state: &State| state.master_key_of_topic(topic)),
+                Some(group.read(|state: &State| state.master_key_of_topic(topic))),
                 topic.is_fifo(),
                 messages
                     .iter_mut()

@@ -436,9 +436,6 @@ impl LeaderService {
             return Ok(Err(why.into()));
         }
         let (receives, _announcements) = self.waiting_receives(&request);
-        // Under earlier rules, a node may be unable to read decisions, and evaluates the filter policies itself.
-        let logs_decisions = || self.group.read(|it| it.cluster().rules.log_decisions());
-        request.decisions.take_if(|_| !logs_decisions());
         self.group.propose_with(request, receives).await
     }
 

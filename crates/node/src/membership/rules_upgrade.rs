@@ -74,7 +74,7 @@ impl RulesUpgrade {
         if let Some(cluster_id) = cluster_id {
             node.router.peers.know_cluster_id(cluster_id);
         }
-        // The leader may have no requests, or run the last release, which would wait for all nodes.
+        // The leader may have no requests, or run an earlier release, which would wait for all nodes.
         if let Some(to) = cluster.step_to_served_rules() {
             return Some(Command::RaiseRules { to });
         }

@@ -23,7 +23,7 @@ use super::link::client::NoResponse;
 use super::link::frame;
 use super::operations::{is_for_queues_or_topics, is_send};
 use super::ranking::Reach;
-use super::repeats::Sessions;
+use super::repeats::{Attempts, Sessions};
 use super::standby::Standby;
 use super::traffic::{Pending, Traffic};
 use crate::access::authentication::Denied;
@@ -139,10 +139,7 @@ impl Forwarder {
         loop {
             let connected = self.nodes.connect(needed, may_use_link).await;
             let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
-            let identity = attempts.as_ref().and_then(|it| it.identity_at(&node));
-            if let (None, Some(why)) = (identity, &failure) {
-                return Err(why.clone());
-            }
+            let identity = attempts.as_ref().map(Attempts::identity);
             let caller = Caller {
                 address,
                 transport: transport(request),
@@ -184,8 +181,7 @@ impl Forwarder {
                      still take effect; it may be sent again."
                 ),
             };
-            let attempts = attempts.as_mut().filter(|_| identity.is_some());
-            if !attempts.is_some_and(|it| it.go_on_after(&node)) {
+            if !attempts.as_mut().is_some_and(|it| it.go_on_after(&node)) {
                 return Err(why);
             }
             failure = Some(why);

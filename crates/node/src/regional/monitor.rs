@@ -220,7 +220,6 @@ async fn probe(
             key,
             clock: report.clock_millis.map(RemoteClock::new),
             round_trip: began.elapsed(),
-            takes_repeats: report.accepts.repeats,
             accepts_link: report.accepts.link == Some(handshake::VERSION),
             free_connections: headers
                 .get(FREE_CONNECTIONS)

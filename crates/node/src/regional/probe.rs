@@ -49,8 +49,6 @@ pub(super) struct Report {
     pub(super) cluster: Option<String>,
     /// The node's clock, on which the router dates its grants (see `leases.rs`).
     pub(super) clock_millis: Option<u64>,
-    /// Missing from the reports of release 0.6.
-    #[serde(default)]
     pub(super) accepts: Accepts,
     #[serde(default, skip_serializing_if = "FailingServices::is_empty")]
     pub(super) failing_services: FailingServices,
@@ -59,7 +57,7 @@ pub(super) struct Report {
 /// The features that a node offers a router besides single HTTP requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Accepts {
-    /// Whether the node executes a request under the router's id, and recognizes its repeat (see `repeats.rs`).
+    /// Always true. A router of the last release repeats requests only at a node that says so.
     pub(super) repeats: bool,
     /// The version of its links. A node without a cluster key accepts none.
     pub(super) link: Option<u8>,

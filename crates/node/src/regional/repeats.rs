@@ -72,24 +72,22 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    /// The identity of the next attempt, or `None` if this node would ignore it.
-    pub(super) fn identity_at(&self, node: &Upstream) -> Option<Identity> {
+    /// The identity of the next attempt.
+    pub(super) fn identity(&self) -> Identity {
         let id = self.ticket.id();
         if self.is_receive {
-            return Some(Identity::Receive(Resumable {
+            return Identity::Receive(Resumable {
                 id: id.to_resumable(),
                 moves: self.failed,
                 waited: self.began.elapsed(),
-            }));
+            });
         }
         // Rounded up, since the node gets whole milliseconds.
         let rest = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
-        node.takes_repeats().then(|| {
-            Identity::Other(Repeatable {
-                id,
-                earlier_attempts: self.failed,
-                first_lease: self.first_lease_ends.map_or_default(rest),
-            })
+        Identity::Other(Repeatable {
+            id,
+            earlier_attempts: self.failed,
+            first_lease: self.first_lease_ends.map_or_default(rest),
         })
     }
 

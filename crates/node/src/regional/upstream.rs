@@ -52,7 +52,6 @@ pub(super) struct Probed {
     pub(super) key: usize,
     pub(super) clock: Option<RemoteClock>,
     pub(super) round_trip: Duration,
-    pub(super) takes_repeats: bool,
     pub(super) accepts_link: bool,
     /// How many more connections the node would accept, less those that the router has opened since the probe.
     pub(super) free_connections: Option<usize>,
@@ -74,21 +73,13 @@ impl Upstream {
     }
 
     pub(super) fn set_probed(&self, probed: Probed) {
-        let before = std::mem::replace(&mut *self.probed.lock(), probed);
-        if before.takes_repeats && !probed.takes_repeats {
-            // The node has been taken back to release 0.6, and may hold a repeat that it would not recognize.
-            self.lease.send_modify(|it| *it = it.wrapping_add(1));
-        }
+        *self.probed.lock() = probed;
         let link = self.link.lock().clone();
         match link {
             Some(link) => link.ping(self.grant()),
             None if probed.accepts_link => self.accepts_link.notify_waiters(),
             None => {}
         }
-    }
-
-    pub(super) fn takes_repeats(&self) -> bool {
-        self.probed.lock().takes_repeats
     }
 
     pub(super) fn key(&self) -> usize {

@@ -75,11 +75,7 @@ impl Reports {
     /// Stores the encoded report of any node. A report of a later release that cannot be decoded is ignored.
     /// `is_answer` means that it answers a report of this node.
     pub(crate) fn store(&self, encoded: &[u8], is_answer: bool) {
-        // A node of 0.6 leaves out the groups until it has applied its log.
-        let without_ways = |_| codec::decode(encoded).map(|report| (report, Vec::new()));
-        if let Ok((report, ways)) =
-            codec::decode::<(NodeReport, Vec<Way>)>(encoded).or_else(without_ways)
-        {
+        if let Ok((report, ways)) = codec::decode::<(NodeReport, Vec<Way>)>(encoded) {
             let node = report.node;
             self.take(report);
             self.groups.store_ways(node, &ways, is_answer);

@@ -81,7 +81,6 @@ fn plan(source: Option<u64>) -> String {
         "without_data": [],
         "diagnosis": Diagnosis::default(),
         "failures": [],
-        "checks_shown": true,
     });
     plan.to_string()
 }

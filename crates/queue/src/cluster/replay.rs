@@ -97,4 +97,25 @@ impl RulesVersion {
     pub(crate) fn keep_time_of_move(self) -> bool {
         self.0 >= 14
     }
+
+    /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Before, each node evaluates the
+    /// filter policies when it applies a publish, and the policy of a queue stops no topic.
+    pub(crate) fn log_decisions(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether the acknowledgement of a channel names the copies that FIFO queues have dropped as duplicates.
+    pub(crate) fn acknowledge_duplicates(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether the subscription of a Lambda function is confirmed from the start.
+    pub(crate) fn confirm_functions(self) -> bool {
+        self.0 >= 17
+    }
+
+    /// Whether each deleted queue, and the move tasks of each queue, are parts of their own in a snapshot.
+    pub(crate) fn split_snapshot_metadata(self) -> bool {
+        self.0 >= 17
+    }
 }

@@ -26,7 +26,8 @@
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
 //! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
-//! | 18, only in the simulator's build | message keys have gaps | |
+//! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt | 0.8.0 |
+//! | 19, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -38,7 +39,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules version of the released build.
-const RELEASED: u16 = 17;
+const RELEASED: u16 = 18;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -54,7 +55,7 @@ impl RulesVersion {
     /// The rules of a state that does not name any.
     pub const FIRST: RulesVersion = RulesVersion(1);
     /// The rules of the last release. Entries of earlier rules are replayed, but no request is served under them.
-    pub const OLDEST_SERVED: RulesVersion = RulesVersion(16);
+    pub const OLDEST_SERVED: RulesVersion = RulesVersion(17);
     /// The newest rules that this build supports. The simulator's build has an additional version, so that raising
     /// the rules can be tested.
     pub const NEWEST: RulesVersion = RulesVersion(RELEASED + RULES_OF_SIMULATION);
@@ -76,25 +77,16 @@ impl RulesVersion {
         }
     }
 
-    /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Before, each node evaluates the
-    /// filter policies when it applies a publish, and the policy of a queue stops no topic.
-    pub fn log_decisions(self) -> bool {
-        self.0 >= 17
+    /// Whether every node confirms each read by a round of heartbeats. Before, a leader may read from the leases of its
+    /// followers, so these must not end early.
+    pub fn read_without_lease(self) -> bool {
+        self.0 >= 18
     }
 
-    /// Whether the acknowledgement of a channel names the copies that FIFO queues have dropped as duplicates.
-    pub(crate) fn acknowledge_duplicates(self) -> bool {
-        self.0 >= 17
-    }
-
-    /// Whether the subscription of a Lambda function is confirmed from the start.
-    pub(crate) fn confirm_functions(self) -> bool {
-        self.0 >= 17
-    }
-
-    /// Whether each deleted queue, and the move tasks of each queue, are parts of their own in a snapshot.
-    pub(crate) fn split_snapshot_metadata(self) -> bool {
-        self.0 >= 17
+    /// Whether every node keeps a send that a regional router may have repeated out of the partitions of a queue that is
+    /// only now being spread. Before, the repeat has to outwait the lease of that first attempt.
+    pub fn guard_first_attempts(self) -> bool {
+        self.0 >= 18
     }
 
     /// Whether each send skips a message key. Only the simulator's extra version does this, so that replicas that

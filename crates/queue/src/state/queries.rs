@@ -11,7 +11,6 @@ use crate::message::ContentLocation;
 use crate::queues::attributes::Tags;
 use crate::time::{Millis, Seconds};
 use crate::topics::Topic;
-use crate::topics::subscription::FilterScope;
 
 /// Whether a receive is worth proposing now, later, or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -194,17 +193,10 @@ impl State {
         }
     }
 
-    /// Like [`master_key_of_queue`](Self::master_key_of_queue), for a topic. Before rules 17, each node evaluates the
-    /// filter policies, so messages are not encrypted if one of these reads their bodies.
-    pub fn master_key_of_topic(&self, topic: &TopicKey) -> Option<String> {
+    /// Like [`master_key_of_queue`](Self::master_key_of_queue), for a topic, whose messages are always encrypted.
+    pub fn master_key_of_topic(&self, topic: &TopicKey) -> String {
         let master_key = self.topics.get(topic).map_or("", Topic::master_key);
-        let mut subscriptions = self.topics.subscriptions_to(topic);
-        let nodes_read_bodies = !self.cluster.rules.log_decisions()
-            && subscriptions.any(|(_, it)| {
-                let filter = it.filter.as_ref();
-                filter.is_some_and(|filter| filter.scope() == FilterScope::MessageBody)
-            });
-        (!nodes_read_bodies).then(|| master_key.to_owned())
+        master_key.to_owned()
     }
 
     /// The access policy of a queue. The outer `None` means that the queue does not exist.

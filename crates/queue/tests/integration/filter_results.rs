@@ -129,14 +129,10 @@ fn publish_that_meets_an_untried_policy_changes_nothing_and_succeeds_under_the_s
 
 #[test]
 fn before_rules_17_the_state_machine_evaluates_the_policies_on_bodies_in_clear() {
-    let key = |logged: &LoggedState| logged.state.master_key_of_topic(&topic_key(TOPIC));
     let mut logged = topic(RulesVersion(16));
     subscribe(&mut logged, "a");
     let mut batch = publish(&mut logged, &["a", "b"]);
     batch.requests[0].decisions = None;
     apply(&mut logged, &batch).unwrap();
-    assert_eq!((visible(&logged), key(&logged)), (vec![("a", 1)], None));
-    let to = RulesVersion(17);
-    logged.execute(Command::RaiseRules { to }).unwrap();
-    assert_eq!(key(&logged), Some(String::new()));
+    assert_eq!(visible(&logged), [("a", 1)]);
 }

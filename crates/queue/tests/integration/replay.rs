@@ -23,8 +23,8 @@ use crate::{replay_cases, scripts};
 const LOGS: &str = "tests/replay/logs.bin";
 const HASHES: &str = "tests/replay/hashes.txt";
 
-/// Applies a log to groups that begin with these rules.
-fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> String {
+/// Applies a log to groups that begin with these rules. `None` if the log switches to rules that can still change.
+fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> Option<String> {
     let (mut groups, mut hasher) = (BTreeMap::new(), StableHasher::default());
     for entry in log {
         match entry {
@@ -32,7 +32,7 @@ fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> String {
             Entry::Apply(group, batch) => {
                 let is_unreleased = |it: &Command| matches!(it, Command::RaiseRules { to } if *to > RulesVersion::OLDEST_SERVED);
                 if batch.requests.iter().any(|it| is_unreleased(&it.command)) {
-                    continue;
+                    return None;
                 }
                 let logged = groups.get_mut(group).expect("it was founded");
                 logged.apply(batch);
@@ -43,7 +43,7 @@ fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> String {
             }
         }
     }
-    format!("{:08x}", hasher.finish() >> 32)
+    Some(format!("{:08x}", hasher.finish() >> 32))
 }
 
 fn recorded_logs(records: bool) -> BTreeMap<String, Vec<Entry>> {
@@ -66,11 +66,11 @@ fn logs_of_all_released_rules_give_their_recorded_states() {
     let released = || (1..=RulesVersion::OLDEST_SERVED.0).map(RulesVersion);
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, log) in recorded_logs(records) {
-        let hashes = released().map(|rules| hash_of_replay(&log, rules));
+        let hashes = released().map_while(|rules| hash_of_replay(&log, rules));
         found.insert(name, hashes.collect());
     }
     for (name, case) in replay_cases::ALL {
-        let hashes = released().map(|rules| hash_of_replay(&case(rules).log, rules));
+        let hashes = released().map_while(|rules| hash_of_replay(&case(rules).log, rules));
         found.insert((*name).to_owned(), hashes.collect());
     }
     let (recorded, mut all) = (fs::read_to_string(HASHES).unwrap(), String::new());

@@ -16,18 +16,21 @@ use zonemq_queue::queues::attributes::{
 use zonemq_queue::testing::{self, create_queue, create_queue_with, queue_key, topic_key};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
-use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber};
+use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, url_of_function};
 use zonemq_queue::topics::subscription::{Filter, FilterScope, SubscriptionOptions};
 
 use crate::groups::{Entry, Groups, create_topic, subscribe};
 
 type Case = fn(RulesVersion) -> Groups;
 
-pub(crate) const ALL: [(&str, Case); 6] = [
+pub(crate) const ALL: [(&str, Case); 9] = [
     ("case_access", access),
     ("case_contracts", contracts),
+    ("case_decisions", decisions),
+    ("case_duplicates", duplicates),
     ("case_filters", filters),
     ("case_full_channel", full_channel),
+    ("case_functions", functions),
     ("case_http_endpoints", http_endpoints),
     ("case_sessions", sessions),
 ];
@@ -139,6 +142,31 @@ fn contracts(rules: RulesVersion) -> Groups {
     groups
 }
 
+/// A publish comes without the leader's decisions about a filter policy.
+fn decisions(rules: RulesVersion) -> Groups {
+    let mut groups = filters(rules);
+    let undecided = publish("news", testing::message("pear"));
+    log_together(&mut groups, GroupId::CLUSTER, [undecided].into_iter());
+    groups
+}
+
+/// Topics in two groups publish the same message to one FIFO queue.
+fn duplicates(rules: RulesVersion) -> Groups {
+    let mut groups = Groups::new(rules, 2);
+    let queue = create_queue_with(queue_key("basket.fifo"), AttributeChanges::default());
+    apply(&mut groups, queue);
+    for topic in ["a.fifo", "b.fifo", "c.fifo", "d.fifo", "e.fifo"] {
+        let mut message = testing::message("apple");
+        message.message_group = Some("fruit".to_owned());
+        message.content.deduplication_id = Some("apple".to_owned());
+        apply(&mut groups, create_topic(topic));
+        apply(&mut groups, subscribe(topic, "basket.fifo", None));
+        apply(&mut groups, publish(topic, message));
+    }
+    groups.flush(Millis(0));
+    groups
+}
+
 /// A message without attributes meets `exists: false`.
 fn filters(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 0);
@@ -184,6 +212,20 @@ fn full_channel(rules: RulesVersion) -> Groups {
     log_together(&mut groups, home, large);
     let tags = BTreeMap::from([("team".to_owned(), "shop".to_owned())]);
     apply(&mut groups, Command::TagQueue { queue, tags });
+    groups
+}
+
+/// A function is subscribed, and a message is published before anybody has confirmed that.
+fn functions(rules: RulesVersion) -> Groups {
+    let mut groups = Groups::new(rules, 0);
+    let function = url_of_function("arn:aws:lambda:us-east-1:000000000000:function:mail");
+    for command in [
+        create_topic("news"),
+        subscribe_with(&topic_key("news"), Endpoint::Http(function), None),
+        publish("news", testing::message("apple")),
+    ] {
+        apply(&mut groups, command);
+    }
     groups
 }
 
