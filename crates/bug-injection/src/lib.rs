@@ -219,6 +219,8 @@ bugs! {
     DeduplicatedByArrival = "deduplicated-by-arrival",
     /// A reply to an old append, however late, confirms the leadership of a deposed leader.
     LateReplyConfirmsLeader = "late-reply-confirms-leader",
+    /// A leader answers reads for 150 ms after a heartbeat, although followers end its lease when it seems dead.
+    ReadFromLease = "read-from-lease",
     /// A receiver that has disconnected from another node goes on waiting at the leader, and takes a message.
     GoneReceiverWaitsOn = "gone-receiver-waits-on",
     /// A waiting receive gets a new request id for each leader.

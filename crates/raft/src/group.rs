@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
@@ -22,8 +23,9 @@ use crate::batching::stamper::Stamper;
 use crate::bootstrap::discovery::Discovery;
 use crate::clock::queue_time::QueueTime;
 use crate::clock_sync::ClockSync;
-use crate::elections::heartbeat_replies::{HeartbeatReplies, confirm_leadership};
+use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::leadership::{Leadership, publish_leadership};
+use crate::elections::read_index::ReadRounds;
 use crate::elections::vote_guard::VoteGuardError;
 use crate::elections::{Elections, SharedMachine};
 use crate::group_config::GroupConfig;
@@ -46,7 +48,6 @@ use crate::storage::content_repair::ContentRepair;
 use crate::storage::log_store::LogStore;
 use crate::storage::message_bodies::MessageBodies;
 use crate::storage::recent_entries::RecentEntries;
-use crate::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
 use crate::transport::exclusion::ExclusionReason;
 use crate::transport::peers::Peers;
 use crate::types::NodeId;
@@ -100,6 +101,7 @@ pub struct Group {
     raft: Raft,
     host: Arc<Host>,
     proposer: Proposer,
+    read_rounds: ReadRounds,
     contents: MessageBodies,
     time: QueueTime,
     service: GroupService,
@@ -186,6 +188,8 @@ impl Group {
         let (leader, follower) = (elections.clone(), elections.clone());
         tasks.spawn(leader.send_heartbeats(leadership.clone(), applied.clone(), of_node));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
+        let read_rounds = ReadRounds::default();
+        tasks.spawn(read_rounds.clone().run(raft.clone()));
         tasks.spawn(Discovery::new(world, &config, peers, &elections).run());
         let scrub = Scrub {
             raft: raft.clone(),
@@ -221,6 +225,7 @@ impl Group {
         let distance = Distance::new(peers.clone(), membership.clone());
         let group = Group {
             proposer: Proposer::start(world, &config, stamper, distance, applied.clone()),
+            read_rounds,
             contents: store.contents,
             time: store.time.clone(),
             service: GroupService {
@@ -388,10 +393,16 @@ impl Group {
         self.consistency_check.hashes.last()
     }
 
-    /// Whether this node is certainly the leader and has applied everything that was committed before this call. Sends
-    /// no message if a majority has answered a heartbeat recently.
+    /// Whether this node is certainly the leader and has applied everything that was committed before this call. Takes a
+    /// round of heartbeats, which concurrent calls share.
     pub async fn confirm_leadership(&self) -> bool {
-        confirm_leadership(&self.raft, LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get()).await
+        self.confirm_leadership_within(Duration::ZERO).await
+    }
+
+    /// Like [`confirm_leadership`](Self::confirm_leadership), but the round may begin up to `delay` later, so that more
+    /// calls share it.
+    pub async fn confirm_leadership_within(&self, delay: Duration) -> bool {
+        self.read_rounds.join(delay).await
     }
 
     /// On the leader: the last entry that each node has acknowledged as durable. Empty on other nodes.

@@ -1,9 +1,8 @@
 //! The timeouts of elections and heartbeats. They depend on each other, as the assertions at the end show.
 //!
 //! Unless its group is idle, a leader sends a heartbeat every 80 ms. Each one starts a *lease* of 200 ms on a follower,
-//! in which it votes for no other node. So the leader may answer reads for 150 ms after sending a heartbeat that a
-//! majority has accepted, which leaves a margin for clocks that run at different speeds. After 320 ms of silence, a
-//! follower runs for leader.
+//! in which it votes for no other node. So a node with a bad link cannot depose a leader that the others hear. After
+//! 320 ms of silence, a follower runs for leader.
 
 use std::time::Duration;
 
@@ -41,11 +40,10 @@ pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
 /// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
 pub(crate) const IDLE_PAUSE: Scaled = Scaled((OWN_HEARTBEAT_ONE_IN - 1) * HEARTBEAT_INTERVAL.0);
 
-/// How long a node votes for no other node after it has heard its leader, except in a transfer of leadership.
+/// How long a node votes for no other node after it has heard its leader, unless that transfers its leadership, or its
+/// process has ended.
 pub const LEADER_LEASE: Scaled = Scaled(200);
 
-/// For this long after it sent a heartbeat that a majority has accepted, a leader answers reads without asking again.
-pub(crate) const LEADERSHIP_PROOF_TTL: Scaled = Scaled(150);
 /// A follower that has heard nothing from its leader for this long starts an election. It waits longer in an idle group
 /// or on a busy machine, and less long if the leader's connection is closed.
 pub const ELECTION_TIMEOUT: Scaled = Scaled(320);
@@ -127,8 +125,8 @@ pub const fn millis(duration: Duration) -> u64 {
 const _: () = {
     // One late or lost heartbeat has no effect.
     assert!(LEADER_LEASE.0 > 2 * HEARTBEAT_INTERVAL.0);
-    // No other node leads while a leader answers reads unasked, even if the clocks run at different speeds.
-    assert!(LEADER_LEASE.0 >= LEADERSHIP_PROOF_TTL.0 * 5 / 4);
+    // A leader of the last release answers reads for 150 ms after a heartbeat, and clocks run at different speeds.
+    assert!(LEADER_LEASE.0 >= 150 * 5 / 4);
     // When a node runs for leader, the leases of the others have expired.
     assert!(ELECTION_TIMEOUT.0 >= LEADER_LEASE.0 + HEARTBEAT_INTERVAL.0);
     // Answers to heartbeats arrive one round trip apart, and each confirms the time at which its heartbeat was sent.

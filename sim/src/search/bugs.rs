@@ -236,7 +236,9 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag | Bug::SkippedTimeAges => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",
         Bug::DeduplicatedByArrival => "groups stalled-publish",
-        Bug::LateReplyConfirmsLeader | Bug::ReadNotConfirmed => "groups deposed-leader",
+        Bug::LateReplyConfirmsLeader | Bug::ReadNotConfirmed | Bug::ReadFromLease => {
+            "groups deposed-leader"
+        }
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
         Bug::EmptyReplyRepeated | Bug::UnreadableLetterReturns => "groups dead-letter-poll",
         Bug::PollWithoutEnd

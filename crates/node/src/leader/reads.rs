@@ -1,6 +1,5 @@
 //! Answers commands that change nothing from the leader's state, so that they wait for no disk. A deposed leader would not
-//! know the latest changes, so it first confirms its leadership: by a heartbeat that a majority has accepted a moment ago
-//! (a leader lease), or else by a new one (section 6.4 of the Raft dissertation).
+//! know the latest changes, so it first confirms its leadership by a new round of heartbeats (Raft's ReadIndex).
 
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, AccessKeyError};

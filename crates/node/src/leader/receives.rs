@@ -30,6 +30,9 @@ const MAX_OFFERS: usize = 128;
 /// A long poll that has already waited this long may be a retry: nodes and routers pause longer before they retry at
 /// one leader.
 const REPEATED_AFTER_MILLIS: u64 = 10;
+/// How long a long poll that ends empty waits for others, with which it shares the confirmation of leadership. So
+/// thousands of idle receivers cause at most 50 rounds of heartbeats per second.
+const EMPTY_POLL_DELAY: Duration = Duration::from_millis(20);
 
 /// Why a receiver waits no longer.
 enum WaitEnd {
@@ -397,8 +400,10 @@ impl LeaderService {
     async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {
         self.message_counters
             .note_receiver(queue, self.group.time().now());
+        let confirmed = self.confirm_leadership_within(EMPTY_POLL_DELAY).await;
+        // One round can answer thousands of receivers.
         self.admission.admitted().await;
-        self.confirm_leadership().await?;
+        confirmed?;
         // As for a short poll, a message may have arrived since.
         Ok(match self.readiness(queue) {
             Readiness::Now => LeaderReply::Ready,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
@@ -220,7 +221,7 @@ impl LeaderService {
     /// Whether the cluster has queue groups. A new leader knows that only after it has applied the entries of its
     /// predecessor.
     async fn has_directory(&self) -> Result<bool, ProposeError> {
-        self.confirm_leadership().await?;
+        self.ensure_current().await?;
         Ok(self.group.read(|state| state.directory().is_in_force()))
     }
 
@@ -452,9 +453,18 @@ impl LeaderService {
 
     /// Fails unless a majority confirms that this node still leads. An answer without a log entry, such as an empty
     /// receive, needs that if a deposed leader could get it wrong.
-    pub(super) async fn confirm_leadership(&self) -> Result<(), ProposeError> {
+    pub(super) fn confirm_leadership(&self) -> impl Future<Output = Result<(), ProposeError>> {
+        self.confirm_leadership_within(Duration::ZERO)
+    }
+
+    /// Like [`confirm_leadership`](Self::confirm_leadership), for a request that may wait up to `delay` to share the round
+    /// of heartbeats with others.
+    pub(super) async fn confirm_leadership_within(
+        &self,
+        delay: Duration,
+    ) -> Result<(), ProposeError> {
         // Boxed, since a waiting receiver does not need it yet.
-        if Box::pin(self.group.confirm_leadership()).await {
+        if Box::pin(self.group.confirm_leadership_within(delay)).await {
             Ok(())
         } else {
             Err(ProposeError::NotLeader { leader: None })

@@ -15,6 +15,7 @@ mod heartbeats;
 pub(crate) mod leadership;
 pub(crate) mod machine;
 pub(crate) mod node_heartbeats;
+pub(crate) mod read_index;
 pub(crate) mod vote_guard;
 mod vote_requests;
 

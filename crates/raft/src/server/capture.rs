@@ -16,13 +16,13 @@ use crate::applied;
 use crate::background::Pace;
 use crate::clock::queue_time::QueueTime;
 use crate::codec;
-use crate::elections::heartbeat_replies::confirm_leadership;
+use crate::elections::read_index::confirm_leadership;
 use crate::raft::Raft;
 use crate::snapshots::parts::Parts;
 use crate::snapshots::transfer::time_to_copy;
 use crate::storage::compaction::{CompactionPause, Compactor};
 use crate::storage::content_repair::ContentRepair;
-use crate::timing::{LEADERSHIP_PROOF_TTL, QUORUM_LEASE};
+use crate::timing::QUORUM_LEASE;
 
 /// How long a capture holds the channels at most, in case the node that makes the backup is gone.
 const LONGEST_HOLD: Duration = Duration::from_secs(3);
@@ -101,8 +101,7 @@ impl Capture {
         let support = &self.support;
         self.held_until = Some(Instant::now() + LONGEST_HOLD);
         support.held_until.send_replace(self.held_until);
-        let (ttl, within) = (LEADERSHIP_PROOF_TTL.get(), QUORUM_LEASE.get());
-        if !confirm_leadership(&support.raft, ttl, within).await {
+        if !confirm_leadership(&support.raft, QUORUM_LEASE.get()).await {
             return Err("it does not lead the group with a majority".to_owned());
         }
         let mut applied = applied::cloned(&support.repair.applied);

@@ -7,8 +7,8 @@ use openraft::async_runtime::WatchReceiver;
 use super::rpc_handlers::GroupService;
 use crate::applied;
 use crate::elections::data_status::DataStatus;
-use crate::elections::heartbeat_replies::confirm_leadership;
 use crate::elections::machine::voter::Completeness;
+use crate::elections::read_index::confirm_leadership;
 use crate::raft::tracking;
 
 /// How long a leader waits for a majority to confirm it. After that, it answers like any other node.
@@ -31,7 +31,7 @@ impl GroupService {
             return DataStatus::PartialLog(self.log.last());
         }
 
-        if confirm_leadership(&self.raft, Duration::ZERO, CONFIRMED_WITHIN).await {
+        if confirm_leadership(&self.raft, CONFIRMED_WITHIN).await {
             DataStatus::LeaderLog(self.log.last())
         } else if !tracking::may_lead(&self.raft) {
             // Checked after the leadership: while a group moves, its leader may already have given up its vote.
