@@ -182,11 +182,13 @@ impl Group {
             guard: guard.clone(),
             membership: membership.clone(),
             machine,
+            applied: store.applied.clone(),
             time_outs: Arc::default(),
+            refusals: Arc::default(),
         };
         let (applied, of_node) = (store.applied, host.heartbeats.clone());
         let (leader, follower) = (elections.clone(), elections.clone());
-        tasks.spawn(leader.send_heartbeats(leadership.clone(), applied.clone(), of_node));
+        tasks.spawn(leader.send_heartbeats(leadership.clone(), of_node));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
         let read_rounds = ReadRounds::default();
         tasks.spawn(read_rounds.clone().run(raft.clone()));

@@ -279,6 +279,8 @@ impl Cluster {
         if let Crash::Power(_) = crash {
             self.fabric.set_power(host.ip, false);
         }
+        let peer_port = SocketAddr::new(host.ip, self.addresses.peer_port());
+        self.fabric.set_closed(peer_port, true);
         host.handle
             .with(|state| *state = NodeHandleState::default());
         self.sim.crash(host.name.as_str());
@@ -310,6 +312,8 @@ impl Cluster {
         host.is_up = true;
         self.builds.before_restart(&host.build);
         self.fabric.set_power(host.ip, true);
+        let peer_port = SocketAddr::new(host.ip, self.addresses.peer_port());
+        self.fabric.set_closed(peer_port, false);
         self.sim.bounce(host.name.as_str());
         self.coverage.add("node: restarts", 1);
         tracing::info!(node = host.name, "restarted");

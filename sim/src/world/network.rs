@@ -56,6 +56,7 @@ impl SimNetwork {
             reset_on_drop: None,
             inner,
             gate: gates.map(|gates| gates.open((peer, self.me))),
+            is_between_nodes: port == FIRST_PEER_PORT,
             is_opener: false,
             fabric: self.fabric.clone(),
             me: self.me,
@@ -89,14 +90,17 @@ impl Network for SimNetwork {
             return Err(io::Error::other("simulated hosts have no names"));
         };
         let address = SocketAddr::new(ip, address.port);
-        self.fabric.passable(self.me, address.ip()).await;
+        let is_refused = self.fabric.rule(self.me, ip).passage == Passage::Refused;
+        if !is_refused {
+            self.fabric.passable(self.me, ip).await;
+        }
         let there = self.fabric.rule(self.me, address.ip());
         let back = self.fabric.rule(address.ip(), self.me);
         let late = self.fabric.lateness(&there) + self.fabric.lateness(&back);
         if !late.is_zero() {
             sleep(late).await;
         }
-        if self.fabric.state.lock().closed.contains(&address) {
+        if is_refused || self.fabric.state.lock().closed.contains(&address) {
             // Time must pass, or a client without pauses would try for ever within one step.
             sleep(Duration::from_millis(1)).await;
             return Err(io::ErrorKind::ConnectionRefused.into());
@@ -172,6 +176,7 @@ pub(crate) struct SimStream {
     fabric: Fabric,
     me: IpAddr,
     peer: IpAddr,
+    is_between_nodes: bool,
     /// Whether this end has opened the connection, and so reads replies.
     is_opener: bool,
     /// Received data in order, with the time from which it may be read.
@@ -237,7 +242,6 @@ impl SimStream {
         match rule.passage {
             Passage::Open => {}
             Passage::Held => self.fabric.coverage.add("network: packets held", 1),
-            // No fault rejects connections.
             Passage::Swallowed | Passage::Refused => self.is_dumb = true,
         }
         if self.is_dumb {
@@ -262,14 +266,19 @@ impl SimStream {
         self.inbox.push_back((due, arrival));
     }
 
-    /// Whether a connection with a gate has lost packets on a link that works again.
+    /// Whether a connection between nodes is on a link that refuses them, or has a gate and has lost packets on a link
+    /// that works again.
     fn is_reset(&self, reader: &Waker) -> bool {
-        if !self.is_dumb || self.gate.is_none() {
+        if !self.is_between_nodes {
             return false;
         }
         let mut state = self.fabric.state.lock();
         state.wait(self.peer, self.me, reader);
-        state.rule(self.peer, self.me).passage == Passage::Open
+        match state.rule(self.peer, self.me).passage {
+            Passage::Refused => true,
+            Passage::Open => self.is_dumb && self.gate.is_some(),
+            Passage::Held | Passage::Swallowed => false,
+        }
     }
 
     /// Completes when the first data may be read.

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
-use tokio::time::{sleep_until, timeout, timeout_at};
+use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 use zonemq_bug_injection::{Bug, holds_paper_elections, is_injected};
 use zonemq_recording::ElectionStep;
 use zonemq_world::Random;
@@ -15,8 +15,10 @@ use zonemq_world::Random;
 use super::leadership::Leadership;
 use super::machine::{Action, Event, Time};
 use super::{Elections, cast_vote};
+use crate::applied;
 use crate::raft::message_summary;
 use crate::raft::tracking::until_may_lead;
+use crate::timing::UNREAD_GRACE;
 use crate::transport::frame::Service;
 use crate::types::{NodeId, RaftMetrics, Vote, VoteRequest};
 
@@ -87,7 +89,16 @@ impl Elections {
                     action = self.step(Event::Random(random.next_u64()));
                     continue;
                 }
-                Action::Sleep(until) => self.sleep_until(until).await,
+                Action::Sleep(until) => tokio::select! {
+                    biased;
+                    () = self.sleep_until(until) => {}
+                    () = self.refusals.notified() => {
+                        if let next @ Action::Sleep(_) = self.step(Event::PreVoteRefused) {
+                            action = next;
+                        }
+                        continue;
+                    }
+                },
                 Action::AwaitLog => {
                     self.guard.until_complete().await;
                     self.until(|metrics| !is_behind(metrics)).await;
@@ -140,17 +151,41 @@ impl Elections {
     /// Reports closed connections until the machine stops watching the leader.
     async fn until_gone(&self, leader: NodeId) -> Action {
         loop {
-            self.peers.gone(leader, self.guard.group).await;
+            let was_connected = self.peers.gone(leader, self.guard.group).await;
             // In the Raft paper, which lessons can switch to, only silence reveals that a leader has crashed.
             if holds_paper_elections() {
                 return pending().await;
             }
+            let mut event = Event::LeaseTimer;
             if let Action::SetLeaseTimer(until) = self.step(Event::ConnectionClosed) {
-                self.sleep_until(until).await;
+                // Only the first refusal after a connection counts. Otherwise, a node that hears its leader, but cannot
+                // call it, would run between any two heartbeats.
+                let may_end_lease = was_connected && self.leaders_read_without_lease();
+                tokio::select! {
+                    biased;
+                    () = self.sleep_until(until) => {}
+                    () = self.until_refused(leader), if may_end_lease => event = Event::ConnectionRefused,
+                }
             }
-            match self.step(Event::LeaseTimer) {
+            match self.step(event) {
                 Action::Continue => {}
                 next => return next,
+            }
+        }
+    }
+
+    fn leaders_read_without_lease(&self) -> bool {
+        applied::read(&self.applied, |it| it.cluster().rules.read_without_lease())
+    }
+
+    /// Connects to the leader again and again, until its machine refuses that.
+    async fn until_refused(&self, leader: NodeId) {
+        loop {
+            // A message of the leader that was read after the refusal would renew the lease.
+            sleep(UNREAD_GRACE).await;
+            self.peers.gone(leader, self.guard.group).await;
+            if self.peers.refuses_connections(leader) {
+                return;
             }
         }
     }

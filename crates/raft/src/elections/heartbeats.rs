@@ -18,7 +18,7 @@ use super::machine::Machine;
 use super::machine::leader::{Progress, vote_to_leave};
 use super::node_heartbeats::{Delegation, NodeHeartbeats};
 use super::{Elections, cast_vote, data_status};
-use crate::applied::{self, Applied};
+use crate::applied;
 use crate::members::Membership;
 use crate::raft::Raft;
 use crate::storage::log_store::LogStore;
@@ -30,7 +30,6 @@ impl Elections {
     pub(crate) async fn send_heartbeats(
         self,
         mut leadership: watch::Receiver<Leadership>,
-        applied: Applied,
         node_heartbeats: NodeHeartbeats,
     ) {
         let group = self.guard.group;
@@ -53,7 +52,7 @@ impl Elections {
                 (last_entry, last_entry_since) = (now_last, Instant::now());
             }
             let is_idle = last_entry_since.elapsed() >= IDLE_AFTER;
-            let delegation = self.delegation(&applied, &node_heartbeats, last_sent, is_idle);
+            let delegation = self.delegation(&node_heartbeats, last_sent, is_idle);
             let next = delegation
                 .as_ref()
                 .map_or_else(|| node_heartbeats.next(1), |it| it.until);
@@ -85,13 +84,12 @@ impl Elections {
     /// own group delegates only once there are queue groups.
     fn delegation(
         &self,
-        applied: &Applied,
         node_heartbeats: &NodeHeartbeats,
         last_sent: Instant,
         is_idle: bool,
     ) -> Option<Delegation> {
         let is_one_of_many = self.guard.group != GroupId::CLUSTER
-            || applied::read(applied, |state| state.directory().is_in_force());
+            || applied::read(&self.applied, |state| state.directory().is_in_force());
         if !is_one_of_many {
             return None;
         }

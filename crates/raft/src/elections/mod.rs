@@ -5,8 +5,8 @@
 //! has one setting for the election timeout and for the deadline of votes, and the two must not depend on each other.
 //!
 //! These decisions are in `machine`. `campaign`, `heartbeats` and `vote_requests` perform its actions. All times are in
-//! [`timing`]. Except in a transfer of leadership, no vote is requested or given during a leader's *lease*: a fixed
-//! time after its last message, which lets it answer reads without asking its followers.
+//! [`timing`]. No vote is requested or given during a leader's *lease*, a fixed time after its last message, unless that
+//! leader transfers its leadership or its process has ended. `read_index` confirms that a node still leads.
 
 mod campaign;
 pub(crate) mod data_status;
@@ -30,6 +30,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use zonemq_recording::{ElectionStep, EventKind};
 
+use crate::applied::Applied;
 use crate::members::Membership;
 use crate::raft::Raft;
 use crate::storage::log_store::LogStore;
@@ -75,12 +76,15 @@ impl SharedMachine {
 pub(crate) struct Elections {
     pub(crate) raft: Raft,
     pub(crate) log: LogStore,
+    pub(crate) applied: Applied,
     pub(crate) peers: Peers,
     pub(crate) guard: VoteGuard,
     pub(crate) membership: Membership,
     pub(crate) machine: SharedMachine,
     /// Ends the election timeout early.
     pub(crate) time_outs: Arc<Notify>,
+    /// Notified when this node has refused a pre-vote.
+    pub(crate) refusals: Arc<Notify>,
 }
 
 impl Elections {

@@ -39,10 +39,14 @@ impl Elections {
         vote.committed && *vote == self.raft.metrics().borrow_watched().vote
     }
 
-    /// Whether this node would vote for the candidate. This changes nothing.
+    /// Whether this node would vote for the candidate. This changes neither its term nor its vote.
     pub(crate) async fn pre_vote(&self, request: &VoteRequest) -> Result<Ballot, NoVote> {
         self.check_log(request).await?;
-        Ok(self.decide(|machine, view| machine.pre_vote(view, request)))
+        let ballot = self.decide(|machine, view| machine.pre_vote(view, request));
+        if ballot.objection.is_some() {
+            self.refusals.notify_one();
+        }
+        Ok(ballot)
     }
 
     /// Votes for the candidate if nothing is against it. The vote is durable when this returns.

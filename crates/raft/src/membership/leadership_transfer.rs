@@ -55,7 +55,7 @@ impl Group {
                 }
                 now.is_ok()
             }
-            () = self.peers().gone(successor, self.id()) => {
+            _ = self.peers().gone(successor, self.id()) => {
                 tracing::info!(successor, "the transfer of leadership was given up: the successor has stopped");
                 false
             }

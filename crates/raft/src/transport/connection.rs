@@ -7,33 +7,27 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Buf;
-use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{SetOnce, mpsc, watch};
-use tokio::time::{Instant, timeout};
-use zonemq_world::{Address, Network};
+use tokio::time::timeout;
+use zonemq_world::Network;
 
 use crate::coalescing::{Added, coalesce};
 use crate::disk_times::DiskTimes;
-use crate::lease::RemoteClock;
-use crate::log_throttle::LogThrottle;
 use crate::ticks::Ticks;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
-use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service, TrafficClass};
+use crate::transport::frame::{FRAME_BUFFER_BYTES, Frame, FrameContent, Service};
 use crate::transport::handshake::{Greeting, GreetingError, MemberStatus};
-use crate::transport::leases::FIRST_READING;
 use crate::transport::link_security::{PeerStream, explained};
 use crate::transport::peer::PeerAddresses;
 use crate::transport::pending_rpcs::PendingRpcs;
-use crate::transport::round_trips::RoundTrips;
+use crate::transport::reachability::Reachability;
 use crate::transport::write_buffer::WriteBuffer;
-use crate::types::NodeId;
 
 pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(500);
 /// A connection on which the peer has not responded for this long is given up. If the network drops all packets,
@@ -41,37 +35,6 @@ pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) const SILENCE_LIMIT: Duration = Duration::from_secs(3);
 /// Frames are collected up to about this size before they are written.
 const WRITE_BYTES: usize = 256 << 10;
-
-/// The time of the first message that the peer has not responded to. Cancelling an RPC does not reset it: otherwise
-/// short RPCs that time out one after the other would keep a dead connection open for ever.
-#[derive(Debug, Default)]
-struct Unanswered(Mutex<Question>);
-
-/// The first message after the peer's latest frame, or else the first one before that frame.
-#[derive(Debug, Default)]
-struct Question {
-    sent_at: Option<Instant>,
-    is_open: bool,
-}
-
-impl Unanswered {
-    fn asked(&self) {
-        let mut question = self.0.lock();
-        if !std::mem::replace(&mut question.is_open, true) {
-            question.sent_at = Some(Instant::now());
-        }
-    }
-
-    fn heard(&self) {
-        self.0.lock().is_open = false;
-    }
-
-    fn silence(&self) -> Duration {
-        let question = self.0.lock();
-        let since = question.sent_at.filter(|_| question.is_open);
-        since.map_or(Duration::ZERO, |it| it.elapsed())
-    }
-}
 
 /// Opens connections for one RPC client, one after the other, and serves them.
 pub(crate) struct Connector<N> {
@@ -85,112 +48,6 @@ pub(crate) struct Connector<N> {
     /// Receives what the peer reports about this node.
     pub(crate) peer_report: watch::Sender<PeerReport>,
     pub(crate) ticks: Ticks,
-}
-
-/// Whether the peer can be reached. Changes are logged for one connection to each peer only.
-#[derive(Debug)]
-pub(crate) struct Reachability {
-    node: NodeId,
-    is_logged: bool,
-    is_lost: AtomicBool,
-    refusals: LogThrottle,
-    /// Whether the peer has answered the greeting on the current connection.
-    is_met: AtomicBool,
-    unanswered: Unanswered,
-    pub(crate) round_trips: RoundTrips,
-    /// The state for dating [leases](crate::lease) on the latest connection. `None` if the peer's release has no
-    /// leases.
-    granting: Mutex<Option<Granting>>,
-}
-
-/// The client's state for sending [grants](crate::lease::Grant), which are dated on the peer's clock.
-#[derive(Debug)]
-struct Granting {
-    connection: u64,
-    clock: RemoteClock,
-    /// The last grant, which holds for all calls until the next one.
-    sent: Option<Frame>,
-}
-
-impl Reachability {
-    pub(crate) fn new(node: NodeId, class: TrafficClass) -> Reachability {
-        Reachability {
-            node,
-            is_logged: class == TrafficClass::Control,
-            is_lost: AtomicBool::new(false),
-            refusals: LogThrottle::default(),
-            is_met: AtomicBool::new(false),
-            unanswered: Unanswered::default(),
-            round_trips: RoundTrips::new(),
-            granting: Mutex::default(),
-        }
-    }
-
-    /// The peer's number for the latest connection.
-    pub(crate) fn connection(&self) -> Option<u64> {
-        self.granting.lock().as_ref().map(|it| it.connection)
-    }
-
-    fn write_grant(&self, (age_millis, valid_millis): (u64, u64), outgoing: &mut WriteBuffer) {
-        if let Some(Granting { clock, sent, .. }) = &mut *self.granting.lock() {
-            let grant = Frame {
-                rpc_id: clock.millis().saturating_sub(age_millis),
-                content: FrameContent::Grant(valid_millis.try_into().unwrap_or(0)),
-            };
-            if sent.as_ref() != Some(&grant) {
-                sent.insert(grant).write_to(outgoing);
-            }
-        }
-    }
-
-    /// Asks for a new reading of the peer's clock if the last one is stale. It sends a grant that is valid for no time,
-    /// which the peer answers with a reading, and which the next call replaces.
-    fn refresh_clock(&self, outgoing: &mut WriteBuffer) {
-        let is_stale = self
-            .granting
-            .lock()
-            .as_ref()
-            .is_some_and(|it| it.clock.is_stale());
-        if is_stale {
-            self.write_grant((0, 0), outgoing);
-        }
-    }
-
-    /// Whether the peer is connected, and has not been silent for `limit` since it was sent something. Any frame counts
-    /// as a response, so slow replies do not matter.
-    pub(crate) fn answers_within(&self, limit: Duration) -> bool {
-        self.is_met.load(Ordering::Relaxed) && self.unanswered.silence() < limit
-    }
-
-    /// Whether the peer is connected, and has responded to something that it was sent within `span`.
-    pub(crate) fn has_answered_within(&self, span: Duration) -> bool {
-        let question = self.unanswered.0.lock();
-        let is_recent = question.sent_at.is_some_and(|it| it.elapsed() < span);
-        self.is_met.load(Ordering::Relaxed) && is_recent && !question.is_open
-    }
-
-    /// Whether a connection has failed or could not be opened while RPCs waited, and no new one has been greeted since.
-    pub(crate) fn is_lost(&self) -> bool {
-        self.is_lost.load(Ordering::Relaxed)
-    }
-
-    fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
-        // A refusal says more than the error of the network with which the peer was lost.
-        let is_new_refusal =
-            error.kind() == io::ErrorKind::Other && self.refusals.admits(&error.to_string());
-        if (!self.is_lost.swap(true, Ordering::Relaxed) || is_new_refusal) && self.is_logged {
-            let addresses: Vec<String> = peer.addresses().map(Address::to_string).collect();
-            let address = addresses.join(", ");
-            tracing::warn!(node = self.node, %address, %error, "cannot reach a node");
-        }
-    }
-
-    fn met(&self) {
-        self.is_met.store(true, Ordering::Relaxed);
-        if self.is_lost() && self.is_lost.swap(false, Ordering::Relaxed) && self.is_logged {
-            tracing::info!(node = self.node, "the node can be reached again");
-        }
-    }
 }
 
 impl<N: Network> Connector<N> {
@@ -211,7 +68,9 @@ impl<N: Network> Connector<N> {
                 continue;
             }
             let peer = self.peer_addresses.borrow().clone();
-            let result = match self.dialer.connect(peer.addresses()).await {
+            let connected = self.dialer.connect(peer.addresses()).await;
+            self.reach.dialed(connected.as_ref().err());
+            let result = match connected {
                 Ok(stream) => self.serve(stream, first, &mut waiting).await,
                 Err(error) => Err(error),
             };
@@ -253,7 +112,7 @@ impl<N: Network> Connector<N> {
             () = differs => Err(io::Error::other(GreetingError::OtherCluster { from: self.reach.node })),
             result = served => result,
         };
-        self.reach.is_met.store(false, Ordering::Relaxed);
+        self.reach.closed();
         ended
     }
 
@@ -275,11 +134,7 @@ impl<N: Network> Connector<N> {
                     )));
                 }
                 FrameContent::Pong => self.reach.round_trips.note_pong(frame.rpc_id),
-                FrameContent::Clock => {
-                    if let Some(granting) = &mut *self.reach.granting.lock() {
-                        granting.clock = RemoteClock::new(frame.rpc_id);
-                    }
-                }
+                FrameContent::Clock => self.reach.note_clock(frame.rpc_id),
                 FrameContent::Greeting(answer) => {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
                     let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
@@ -295,11 +150,7 @@ impl<N: Network> Connector<N> {
                         return Err(io::Error::other(GreetingError::Removed { from }));
                     }
                     self.cluster_id.note_answer(&greeting);
-                    *self.reach.granting.lock() = greeting.connection.map(|connection| Granting {
-                        connection,
-                        clock: RemoteClock::new(FIRST_READING),
-                        sent: None,
-                    });
+                    self.reach.begin_granting(greeting.connection);
                     // A peer greets once.
                     let _ = accepted.set(greeting.clone());
                     self.disk_times.compare(greeting.from, greeting.heard);
@@ -453,7 +304,7 @@ async fn write_out(
 mod tests {
     use bytes::Bytes;
     use tokio::io::{AsyncReadExt, duplex};
-    use tokio::time::sleep;
+    use tokio::time::{Instant, sleep};
 
     use super::*;
 

@@ -1,5 +1,7 @@
 //! The other nodes of the cluster: their addresses, and an RPC client for each kind of traffic.
 
+mod health;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -12,23 +14,21 @@ use parking_lot::RwLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
 use zonemq_world::{Address, Random, World};
 
 use crate::codec;
-use crate::members::{GroupMembers, time_to_majority};
 use crate::ticks::Ticks;
 use crate::transport::cluster_id;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};
-use crate::transport::frame::{FrameContent, Service, TrafficClass};
+use crate::transport::frame::{Service, TrafficClass};
 use crate::transport::handshake::Greeting;
 use crate::transport::identity::{Incarnation, NodeIdentity};
 use crate::transport::link_security::LinkKeyError;
 use crate::transport::peer::{Pause, PeerAddresses};
-use crate::transport::recent_times::RecentTimes;
 use crate::transport::rpc_client::{RpcClient, RpcError, StreamReceiver, StreamSender};
 use crate::types::NodeId;
 
@@ -36,8 +36,6 @@ use crate::types::NodeId;
 const GREETING_DURATION: Duration = Duration::from_secs(2);
 /// The most nodes that are known only because they have called.
 const MAX_CALLERS: usize = 64;
-/// The padding of a large ping. It fits into the initial congestion window of TCP, so it needs no second round trip.
-const PADDING_BYTES: usize = 12 << 10;
 
 /// The other nodes of the cluster. Cheap to clone; clones share them.
 #[derive(Clone)]
@@ -322,16 +320,6 @@ impl Peers {
         self.client(node, service)?.open(service, group)
     }
 
-    /// Resolves when this peer cannot be reached, loses its connection, or refuses the group's streams.
-    pub(crate) async fn gone(&self, node: NodeId, group: GroupId) {
-        // No message is sent in this stream: it ends with the connection.
-        match self.open(node, Service::Append, group) {
-            Ok((_sender, mut receiver)) => drop(receiver.next().await),
-            // The node is unknown or the queue of its client is full, which says nothing about its process.
-            Err(_) => std::future::pending().await,
-        }
-    }
-
     /// Connects to all peers, so that they learn this node's address, and this node learns whether it is still a
     /// member.
     pub async fn greet(&self, group: GroupId) {
@@ -381,94 +369,6 @@ impl Peers {
         if let Some(mut paused) = self.pauses_of(node) {
             let _ = paused.wait_for(|paused| !paused.contains_key(&group)).await;
         }
-    }
-
-    /// Whether the last attempt to reach this peer has failed. Followers keep trying to reach their leader: see
-    /// `elections`.
-    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
-        let client = self.client(node, Service::Append);
-        client.is_ok_and(|client| client.reach.is_lost())
-    }
-
-    /// Whether this peer has responded within this time. Valid for followers of this leader, which get heartbeats. A
-    /// reply to a heartbeat may wait for the follower's disk; this does not.
-    pub(crate) fn answers_within(&self, node: NodeId, limit: Duration) -> bool {
-        let client = self.client(node, Service::Heartbeat);
-        client.is_ok_and(|client| client.reach.answers_within(limit))
-    }
-
-    /// Whether a peer has responded within a second on the connection for forwarded requests. Valid only for a peer to
-    /// which this node forwards regularly. A slow request does not count as silence, since pings follow it.
-    pub(crate) fn answers_requests(&self, node: NodeId) -> bool {
-        let client = self.client(node, Service::Forward);
-        client.is_ok_and(|client| {
-            client
-                .reach
-                .answers_within(2 * super::connection::PING_INTERVAL)
-        })
-    }
-
-    /// Returns whether a peer responds within this time, and pings it unless it has just done so. Regular calls notice
-    /// a cut link sooner than Raft does, whose idle groups leave out heartbeats.
-    pub fn answers_pings(&self, node: NodeId, limit: Duration) -> bool {
-        self.client(node, Service::Heartbeat).is_ok_and(|client| {
-            // Pings are most of the traffic of an idle cluster. A leader needs none, since its heartbeats get replies.
-            if !client.reach.has_answered_within(limit * 5 / 8) {
-                client.ping();
-            }
-            client.reach.answers_within(limit)
-        })
-    }
-
-    /// Begins to measure a round trip to a peer, unless one was begun within the last 0.1 s.
-    pub fn measure_round_trip(&self, node: NodeId) {
-        if let Ok(client) = self.client(node, Service::Heartbeat)
-            && client.reach.round_trips.take_turn()
-        {
-            client.ping();
-        }
-    }
-
-    /// Reads the round trips that were measured to a peer. `None` if it is unknown.
-    pub fn round_trips<T>(
-        &self,
-        node: NodeId,
-        read: impl FnOnce(&RecentTimes) -> Option<T>,
-    ) -> Option<T> {
-        let client = self.client(node, Service::Heartbeat).ok()?;
-        read(&client.reach.round_trips.times())
-    }
-
-    /// Begins to measure the round trip of a large message. It does not share a connection with heartbeats.
-    pub fn measure_large_round_trip(&self, node: NodeId) {
-        if let Ok(client) = self.client(node, Service::Snapshot) {
-            client.send_ping(FrameContent::PaddedPing(Bytes::from_static(
-                &[0; PADDING_BYTES],
-            )));
-        }
-    }
-
-    /// The lowest mean round trip of large messages to a peer within [`RecentTimes::WINDOW`], or zero if none was
-    /// measured.
-    pub fn large_round_trip(&self, node: NodeId) -> Duration {
-        let client = self.client(node, Service::Snapshot).ok();
-        let range = client.and_then(|it| it.reach.round_trips.times().range(Instant::now()));
-        range.map_or(Duration::ZERO, |it| it.best)
-    }
-
-    /// The time in which a majority of `members` answers. `read` chooses the round trip of each peer from its
-    /// measurements.
-    pub fn round_trip_to_majority(
-        &self,
-        members: &GroupMembers,
-        read: impl Fn(&RecentTimes) -> Option<Duration>,
-    ) -> Option<Duration> {
-        time_to_majority(members, |node| {
-            if node == self.me.node {
-                return Some(Duration::ZERO);
-            }
-            self.round_trips(node, &read)
-        })
     }
 
     /// All known nodes, including those that have only called.

@@ -11,7 +11,7 @@ use zonemq_wal::GroupId;
 use zonemq_world::Network;
 
 use crate::lease::Lease;
-use crate::transport::connection::{Connector, Reachability};
+use crate::transport::connection::Connector;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;
 use crate::transport::frame::{Frame, FrameContent, Service, TrafficClass};
@@ -22,6 +22,7 @@ use crate::transport::link_security::LinkKeyError;
 use crate::transport::message_trace;
 use crate::transport::peer::PeerAddresses;
 use crate::transport::pending_rpcs::{PendingRpcs, ReplySink};
+use crate::transport::reachability::Reachability;
 use crate::types::NodeId;
 
 const WAITING_FRAMES: usize = 1024;

@@ -77,7 +77,7 @@ impl Machine {
                 Action::TakeOver(next_vote(view), round_lasts(0)),
             );
         }
-        self.heard_before = self.last_heard;
+        (self.heard_before, self.has_longer_log) = (self.last_heard, false);
         let request = VoteRequest::new(next_vote(view), view.last_log);
         self.ask(view, Service::PreVote, request)
     }
@@ -144,7 +144,7 @@ impl Machine {
     }
 
     /// Takes over after a majority has voted for this node. The round is lost instead if the node has meanwhile voted
-    /// in a later term, or has heard a leader, which may still serve reads under the lease that this node has granted.
+    /// in a later term, or has heard a leader, to which it has thereby granted a lease.
     fn on_votes(&mut self, view: &View, tally: Tally) -> (Phase, Action) {
         debug_assert_eq!(tally.service, Service::Vote, "pre-votes elect nobody");
         let vote = tally.request.vote;

@@ -1,11 +1,12 @@
 //! Decides when a follower runs for leader: after an election timeout, or sooner if the leader's process has ended.
 //!
-//! When a process ends, the kernel closes its connections at once. That is only a hint: no vote is requested before the
-//! leader's lease has expired, and every heartbeat renews the lease. So a connection that merely breaks has no
-//! consequences.
-//!
 //! A leader's *lease* is the time after its last message in which this node neither gives nor requests a vote. The
 //! timeout grows while this node's own timers fire late, so that a busy machine does not depose a healthy leader.
+//!
+//! When a process ends, the kernel closes its connections and refuses new ones. A closed connection alone is only a hint,
+//! because networks reset connections too: the follower runs once the lease has expired, and every heartbeat renews it.
+//! If a new connection is refused as well, the lease ends at once, until the leader is heard again. Should that leader be
+//! alive behind a firewall, it commits nothing and answers no read without a majority.
 
 use std::time::Duration;
 
@@ -34,6 +35,10 @@ pub(super) fn lease_end(view: &View) -> Time {
     view.now + LEADER_LEASE.get() + UNREAD_GRACE
 }
 
+fn pause_until(until: Time) -> (Phase, Action) {
+    (Phase::Pausing(until), Action::Sleep(until))
+}
+
 impl Machine {
     /// The node has started. If it has ever voted, it may have followed a leader until now, and must respect its lease.
     pub(crate) fn start(&mut self, now: Time, has_voted: bool) {
@@ -44,6 +49,13 @@ impl Machine {
     /// Records a message of a leader. That also ends any election to which this node has deferred.
     pub(crate) fn hear_leader(&mut self, now: Time) {
         (self.last_heard, self.deferred_until) = (now, Time::ZERO);
+        self.forget_failure();
+    }
+
+    /// Forgets what this node has learned since its leader was last heard.
+    fn forget_failure(&mut self) {
+        (self.is_leader_gone, self.has_longer_log) = (false, false);
+        self.refused.clear();
     }
 
     pub(crate) fn last_heard(&self) -> Time {
@@ -76,7 +88,7 @@ impl Machine {
     }
 
     pub(super) fn has_lease(&self, view: &View) -> bool {
-        view.now < self.last_heard + LEADER_LEASE.get()
+        view.now < self.last_heard + LEADER_LEASE.get() && !self.is_leader_gone
     }
 
     /// How long the silence must last. Without a known leader, only a lease has to expire.
@@ -92,6 +104,9 @@ impl Machine {
         // In the Raft paper, a deposed leader waits for a whole timeout. With pre-votes, that is not needed.
         if holds_paper_elections() && self.leader == Some(view.me) {
             self.last_heard = view.now;
+        }
+        if leader.is_some() && leader != self.leader {
+            self.forget_failure();
         }
         self.leader = leader;
         if leader == Some(view.me) {
@@ -141,23 +156,40 @@ impl Machine {
             self.lost_rounds = 0;
         }
         if is_injected(Bug::EqualElectionTimeouts) {
-            return (
-                Phase::Pausing,
-                Action::Sleep(view.now + ELECTION_TIMEOUT.get()),
-            );
+            pause_until(view.now + ELECTION_TIMEOUT.get())
+        } else if self.runs_in_turn() {
+            pause_until(self.own_turn(view))
+        } else {
+            (Phase::Drawing, Action::Draw)
         }
-        if self.lost_rounds > 0 {
-            return (Phase::Pausing, Action::Draw);
-        }
-        let is_first = |node: &NodeId| *node < view.me && Some(*node) != self.leader;
+    }
+
+    /// Whether the next round begins at this node's turn. One lost round does not count against a node that the next
+    /// candidate cannot replace. Later pauses stay random, or that candidate would make its rivals collide again and again.
+    fn runs_in_turn(&self) -> bool {
+        self.lost_rounds <= u32::from(self.has_longer_log)
+    }
+
+    /// The time after the turns of the voters with lower ids, except for the leader and the candidates that were refused.
+    fn own_turn(&self, view: &View) -> Time {
+        let is_first = |node: &NodeId| {
+            *node < view.me && Some(*node) != self.leader && !self.refused.contains(node)
+        };
         let first = view.other_voters().filter(is_first);
-        let turns: Duration = first.map(|_| CANDIDATE_STAGGER.get()).sum();
-        (Phase::Pausing, Action::Sleep(view.now + turns))
+        view.now + first.map(|_| CANDIDATE_STAGGER.get()).sum::<Duration>()
+    }
+
+    /// Runs sooner after this node has refused a candidate for its shorter log, since that one cannot win with its vote.
+    pub(super) fn shorten_pause(&self, view: &View, until: Time) -> (Phase, Action) {
+        if self.has_longer_log && self.runs_in_turn() && !is_injected(Bug::EqualElectionTimeouts) {
+            pause_until(until.min(self.own_turn(view)))
+        } else {
+            pause_until(until)
+        }
     }
 
     pub(super) fn back_off(&self, view: &View, random: u64) -> (Phase, Action) {
-        let pause = pause_before(self.lost_rounds, random);
-        (Phase::Pausing, Action::Sleep(view.now + pause))
+        pause_until(view.now + pause_before(self.lost_rounds, random))
     }
 
     pub(super) fn on_caught_up(&self, view: &View) -> (Phase, Action) {

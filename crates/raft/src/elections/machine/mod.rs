@@ -12,6 +12,7 @@ pub(super) mod leader;
 mod tests;
 pub(crate) mod voter;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,7 +60,11 @@ pub(super) enum Event {
     /// The action is complete, or its time is up.
     Done,
     ConnectionClosed,
+    /// After its connection had closed, the leader's machine has refused a new one.
+    ConnectionRefused,
     LeaseTimer,
+    /// This node has refused a pre-vote, which may shorten its [`Action::Sleep`].
+    PreVoteRefused,
     /// A command ends the election timeout now, whatever the timer says.
     TimeOut,
     Random(u64),
@@ -78,7 +83,7 @@ pub(super) enum Action {
     AwaitMembership,
     /// Wait until this time. Meanwhile report [`Event::ConnectionClosed`] if the leader cannot be reached.
     Watch(Time),
-    /// Go on watching, and report [`Event::LeaseTimer`] at this time.
+    /// Go on watching, and report [`Event::LeaseTimer`] at this time, or [`Event::ConnectionRefused`] before it.
     SetLeaseTimer(Time),
     /// Report [`Event::Random`].
     Draw,
@@ -105,8 +110,10 @@ enum Phase {
     /// The node watches the leader next.
     Starting,
     Watching(Watch),
-    /// The leader seems to be gone, but another node may run first.
-    Pausing,
+    /// The node waits for the random number that chooses its pause.
+    Drawing,
+    /// The leader seems to be gone, but until this time another node may run first.
+    Pausing(Time),
     CatchingUp,
     /// The node gives another candidate time to win, and then starts over.
     Deferring,
@@ -128,6 +135,12 @@ pub(crate) struct Machine {
     leader: Option<NodeId>,
     /// When something from a leader last arrived.
     last_heard: Time,
+    /// Whether the leader's machine has refused a connection since then, which has ended the lease.
+    is_leader_gone: bool,
+    /// The candidates that this node has refused since then. It does not wait for their turns.
+    refused: BTreeSet<NodeId>,
+    /// Whether it has refused one of them for its shorter log, and has not run itself since.
+    has_longer_log: bool,
     /// `last_heard` at the start of the current pause or request for pre-votes. A change cancels the election.
     heard_before: Time,
     /// The end of the last pause of heartbeats that a leader has announced.
@@ -149,17 +162,23 @@ impl Machine {
     pub(super) fn step(&mut self, view: &View, event: Event) -> Action {
         let (phase, action) = match (std::mem::take(&mut self.phase), event) {
             (_, Event::Leader(leader)) => self.follow(view, leader),
+            (Phase::Starting, Event::Done) if self.is_leader_gone => self.pause(view),
             (Phase::Starting, Event::Done) => self.watch(view, Time::ZERO),
             (Phase::Watching(watch), Event::Done) => self.on_timeout(view, &watch),
             (phase @ Phase::Watching(_), Event::ConnectionClosed) => {
                 (phase, Action::SetLeaseTimer(follower::lease_end(view)))
             }
+            (Phase::Watching(_), Event::ConnectionRefused) => {
+                self.is_leader_gone = true;
+                self.pause(view)
+            }
             (Phase::Watching(_), Event::LeaseTimer) if !self.has_lease(view) => self.pause(view),
-            (Phase::Watching(_) | Phase::Pausing | Phase::Deferring, Event::TimeOut) => {
+            (Phase::Watching(_) | Phase::Pausing(_) | Phase::Deferring, Event::TimeOut) => {
                 (Phase::Due, Action::BeginRound)
             }
-            (Phase::Pausing, Event::Random(random)) => self.back_off(view, random),
-            (Phase::Pausing, Event::Done) => (Phase::CatchingUp, Action::AwaitLog),
+            (Phase::Drawing, Event::Random(random)) => self.back_off(view, random),
+            (Phase::Pausing(until), Event::PreVoteRefused) => self.shorten_pause(view, until),
+            (Phase::Pausing(_), Event::Done) => (Phase::CatchingUp, Action::AwaitLog),
             (Phase::CatchingUp, Event::Done) => self.on_caught_up(view),
             (Phase::Deferring, Event::Done) => (Phase::Starting, Action::AwaitMembership),
             (Phase::Due, Event::Done) => self.begin_round(view),

@@ -12,7 +12,7 @@ use datadriven::{TestCase, walk};
 use super::leader::{Progress, vote_to_leave};
 use super::voter::Completeness;
 use super::*;
-use crate::timing::{HEARTBEAT_INTERVAL, OWN_HEARTBEAT_ONE_IN, millis};
+use crate::timing::{HEARTBEAT_INTERVAL, OWN_HEARTBEAT_ONE_IN, UNREAD_GRACE, millis};
 
 /// The start of a script, which is late enough to be after the origin of the machines' time.
 const START: Time = Time::from_secs(1);
@@ -29,11 +29,14 @@ struct Node {
     machine: Machine,
     view: View,
     disk: Completeness,
-    /// `running`, `idle`, `reconnecting`, `paused` or `killed`.
+    /// `running`, `idle`, `reconnecting`, `paused`, `killed` or `refusing`.
     process: String,
     vote_takes: Duration,
     timer: Option<Time>,
     lease_timer: Option<Time>,
+    /// When it tries a new connection to its leader. It does so once after each connection.
+    redial: Option<Time>,
+    is_connected: bool,
     is_in_round: bool,
     /// Counts its requests. Replies to earlier ones are dropped, like their futures.
     asked: u32,
@@ -56,6 +59,7 @@ struct Cluster {
     in_flight: Vec<Message>,
     cut: BTreeSet<(NodeId, NodeId)>,
     committed: Option<LogId>,
+    keeps_leases: bool,
     output: String,
 }
 
@@ -75,7 +79,10 @@ impl Cluster {
         let links = from.iter().flat_map(|a| to.iter().map(|b| (*a, *b)));
         let links: BTreeSet<_> = links.collect();
         match step.directive.clone().as_str() {
-            "cluster" => self.create(number(step, "voters").unwrap()),
+            "cluster" => {
+                self.keeps_leases = step.take_flag("last-release").unwrap();
+                self.create(number(step, "voters").unwrap());
+            }
             "set" => self.set(&nodes, step),
             "cut" => self
                 .cut
@@ -134,6 +141,8 @@ impl Cluster {
                 vote_takes: Duration::ZERO,
                 timer: None,
                 lease_timer: None,
+                redial: None,
+                is_connected: true,
                 is_in_round: false,
                 asked: 0,
                 answered: BTreeMap::new(),
@@ -166,7 +175,8 @@ impl Cluster {
     /// Returns a node, with a view of this moment.
     fn node(&mut self, id: NodeId) -> &mut Node {
         let leader = self.nodes[&id].view.leader;
-        let is_lost = leader.is_none_or(|leader| self.is(leader, ["killed", "reconnecting"]));
+        let is_lost =
+            leader.is_none_or(|leader| self.is(leader, ["killed", "reconnecting", "refusing"]));
         let node = self.nodes.get_mut(&id).unwrap();
         let view = &mut node.view;
         (view.now, view.is_leader_lost) = (START + Duration::from_millis(self.millis), is_lost);
@@ -257,7 +267,7 @@ impl Cluster {
         }
     }
 
-    fn is(&self, id: NodeId, processes: [&str; 2]) -> bool {
+    fn is<const N: usize>(&self, id: NodeId, processes: [&str; N]) -> bool {
         processes.contains(&self.nodes[&id].process.as_str())
     }
 
@@ -269,9 +279,17 @@ impl Cluster {
         if self.is(id, ["paused", "killed"]) {
             return;
         }
+        let leader = self.nodes[&id].view.leader;
+        let refuses = leader.is_some_and(|it| self.is(it, ["killed", "refusing"]));
+        let may_end_lease = refuses && !self.keeps_leases;
         let node = self.node(id);
-        let (now, leader) = (node.view.now, node.view.leader);
-        if node.lease_timer.take_if(|at| *at <= now).is_some() {
+        let now = node.view.now;
+        if std::mem::replace(&mut node.is_connected, !node.view.is_leader_lost) && may_end_lease {
+            node.redial = Some(now + UNREAD_GRACE);
+        }
+        if node.redial.take_if(|at| *at <= now).is_some() {
+            self.step(id, Event::ConnectionRefused);
+        } else if node.lease_timer.take_if(|at| *at <= now).is_some() {
             self.step(id, Event::LeaseTimer);
         } else if node.lease_timer.is_none() && leader.is_some() && node.view.is_leader_lost {
             self.step(id, Event::ConnectionClosed);
@@ -375,6 +393,9 @@ impl Cluster {
             None => "has lost data, and withholds",
         };
         self.say(to, format!("{verb} the {service:?} for n{from}"));
+        if (verb, service) == ("refuses", Service::PreVote) {
+            self.step(to, Event::PreVoteRefused);
+        }
         reply
     }
 }

@@ -132,8 +132,18 @@ impl Machine {
         }
     }
 
-    /// The reply to a request for a pre-vote: whether this node would vote for the candidate.
-    pub(in crate::elections) fn pre_vote(&self, view: &View, request: &VoteRequest) -> Ballot {
+    /// The reply to a request for a pre-vote: whether this node would vote for the candidate. After a refusal, the caller
+    /// reports [`Event::PreVoteRefused`](super::Event::PreVoteRefused).
+    pub(in crate::elections) fn pre_vote(&mut self, view: &View, request: &VoteRequest) -> Ballot {
+        let ballot = self.ballot(view, request);
+        if let Some(objection) = ballot.objection {
+            self.refused.insert(request.vote.leader_id.voted_for);
+            self.has_longer_log |= matches!(objection, Objection::NewerLog { .. });
+        }
+        ballot
+    }
+
+    fn ballot(&self, view: &View, request: &VoteRequest) -> Ballot {
         let objection = self.objection(view, request);
         let response = VoteResponse::new(view.vote, view.last_log, objection.is_none());
         Ballot {
@@ -148,7 +158,7 @@ impl Machine {
         view: &View,
         mut request: VoteRequest,
     ) -> Result<VoteRequest, Ballot> {
-        let ballot = self.pre_vote(view, &request);
+        let ballot = self.ballot(view, &request);
         if ballot.objection.is_some() {
             return Err(ballot);
         }
