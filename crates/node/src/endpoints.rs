@@ -78,7 +78,7 @@ impl Origin {
 impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
         let session = node.api.router.groups.of_cluster().session.id();
-        let router_leases = Arc::new(RouterLeases::new(session.0));
+        let router_leases = Arc::new(RouterLeases::new(node.api.world.clock().clone(), session.0));
         let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints {

@@ -70,9 +70,9 @@ async fn serve_one(
     let _exempt = accepted.requests.begin();
     let (reading, writing) = tokio::io::split(accepted.stream);
     let link = Arc::new(Link {
+        lease: endpoints.router_leases.begin(),
         endpoints,
         outbox: Outbox::new(writing),
-        lease: Lease::default(),
         open: Mutex::default(),
         running: watch::Sender::new(()),
         slots: accepted.usage,

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use zonemq_wal::{GroupId, Wal};
-use zonemq_world::{Clock, World};
+use zonemq_world::{AnyClock, Clock, World};
 
 use crate::background::Background;
 use crate::clock::lag_notes::LagNotes;
@@ -36,6 +36,7 @@ pub enum HostError {
 pub struct Host {
     pub(crate) wal: Wal,
     pub(crate) peers: Peers,
+    pub(crate) clock: AnyClock,
     pub(crate) background: Background,
     pub(crate) heartbeats: NodeHeartbeats,
     pub(crate) lag_notes: LagNotes,
@@ -78,6 +79,7 @@ impl Host {
             lag_notes: LagNotes::load(&wal)?,
             wal,
             peers,
+            clock: AnyClock::new(world.clock().clone()),
             background: Background::start(world)?,
             heartbeats,
             served: ServedGroups::default(),

@@ -1,7 +1,8 @@
 //! Leases keep a request out of the log once its caller has given up, even if the cancellation is lost or late.
 //!
-//! A request that comes from another process has a lease. It holds the latest time, on the monotonic clock of this node,
-//! at which the process that answers the client is known to have waited for the reply. No wall clock is involved.
+//! A request that comes from another process has a lease. It holds the latest time at which the process that answers
+//! the client is known to have waited for the reply. That time is a reading of this node's [`Clock::elapsed`]: the wall
+//! clock can jump, and the monotonic clock stands still while the machine sleeps.
 //!
 //! Each such piece of evidence is a [`Grant`]. Within 0.5 s of it, plus two round trips for each hop, the request goes
 //! on. After that, it waits for a renewal before its next step. Four seconds after the last grant, it is dropped even
@@ -14,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_world::{AnyClock, Clock};
 
 tokio::task_local! {
     /// The lease of the running request. It is task-local, so that no path to a log can leave it out.
@@ -23,18 +25,18 @@ tokio::task_local! {
 /// Evidence that a request is still wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// The time at which the caller is known to have still waited.
-    pub at: Instant,
+    /// The time at which the caller is known to have still waited, on the clock of the lease.
+    pub at: Duration,
     /// How long after `at` the request goes on without waiting for a renewal. It grows with the round trips on the
     /// request's path, up to [`Lease::LIMIT`].
     pub valid_for: Duration,
 }
 
 impl Grant {
-    /// The grant of a caller in this process.
-    pub fn now() -> Grant {
+    /// The grant of a caller in this process, which waits at this time.
+    pub fn new(at: Duration) -> Grant {
         Grant {
-            at: Instant::now(),
+            at,
             valid_for: Lease::SHORTEST,
         }
     }
@@ -56,11 +58,12 @@ impl Grant {
 pub struct Expired;
 
 /// The lease of some requests. It is invalid until its first grant. Clones share it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Lease(Arc<Shared>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Shared {
+    clock: AnyClock,
     grant: Mutex<Option<Grant>>,
     renewed: Notify,
 }
@@ -70,7 +73,16 @@ impl Lease {
     pub const LIMIT: Duration = Duration::from_secs(4);
     /// How long a grant is valid before any round trip is added. On fast links, it ends before the regional router
     /// gives up a silent node.
-    const SHORTEST: Duration = Duration::from_millis(500);
+    pub(crate) const SHORTEST: Duration = Duration::from_millis(500);
+
+    /// A lease whose grants are dated on this clock.
+    pub fn new(clock: AnyClock) -> Lease {
+        Lease(Arc::new(Shared {
+            clock,
+            grant: Mutex::default(),
+            renewed: Notify::new(),
+        }))
+    }
 
     /// Runs a request under its lease. Tasks that it spawns have none.
     pub fn scope<F: Future>(lease: Option<Lease>, request: F) -> impl Future<Output = F::Output> {
@@ -87,20 +99,32 @@ impl Lease {
     pub async fn until_valid() -> Result<(), Expired> {
         match Lease::current().filter(|it| !it.is_valid()) {
             None => Ok(()),
-            Some(lease) => Box::pin(timeout(Lease::LIMIT, lease.until_renewed()))
-                .await
-                .map_err(|_| Expired),
+            Some(lease) => Box::pin(lease.until(Lease::is_valid)).await,
         }
     }
 
-    async fn until_renewed(self) {
-        loop {
-            let renewed = self.0.renewed.notified();
-            if self.is_valid() {
-                return;
+    /// Waits until the caller is known to have still waited at this time, for [`LIMIT`](Self::LIMIT) at most.
+    pub async fn until_granted_at(&self, time: Duration) -> Result<(), Expired> {
+        self.until(|lease| lease.grant().is_some_and(|it| it.at >= time))
+            .await
+    }
+
+    async fn until(&self, is_met: impl Fn(&Lease) -> bool) -> Result<(), Expired> {
+        let met = async {
+            loop {
+                let renewed = self.0.renewed.notified();
+                if is_met(self) {
+                    return;
+                }
+                renewed.await;
             }
-            renewed.await;
-        }
+        };
+        timeout(Lease::LIMIT, met).await.map_err(|_| Expired)
+    }
+
+    /// The time on the clock of this lease.
+    pub fn now(&self) -> Duration {
+        self.0.clock.elapsed()
     }
 
     /// Stores a grant, unless it is older than the last one, and wakes the requests that wait for it.
@@ -113,21 +137,31 @@ impl Lease {
         self.0.renewed.notify_waiters();
     }
 
-    pub(crate) fn grant(&self) -> Option<Grant> {
+    fn grant(&self) -> Option<Grant> {
         *self.0.grant.lock()
+    }
+
+    /// The age of the last grant, and for how long that is valid.
+    pub(crate) fn age_and_validity(&self) -> Option<(Duration, Duration)> {
+        let grant = self.grant()?;
+        Some((self.now().saturating_sub(grant.at), grant.valid_for))
     }
 
     /// Whether a request may take its next step without a renewal.
     pub fn is_valid(&self) -> bool {
-        self.grant()
-            .is_some_and(|it| it.at.elapsed() < it.valid_for.min(Lease::LIMIT))
+        self.age_and_validity()
+            .is_some_and(|(age, valid_for)| age < valid_for.min(Lease::LIMIT))
     }
 
     /// Whether the last grant is [`LIMIT`](Self::LIMIT) old, so that even a request that already waits for its entry
     /// must be dropped.
     pub(crate) fn has_expired(&self) -> bool {
-        self.grant()
-            .is_none_or(|it| it.at.elapsed() >= Lease::LIMIT)
+        self.is_older_than(Lease::LIMIT)
+    }
+
+    /// Whether the last grant has at least this age, or there is none.
+    pub(crate) fn is_older_than(&self, least: Duration) -> bool {
+        self.age_and_validity().is_none_or(|(age, _)| age >= least)
     }
 
     /// Whether this lease has a clone, which a running request may hold.
@@ -136,8 +170,8 @@ impl Lease {
     }
 }
 
-/// A lower bound for the monotonic clock of another process. It is only a bound, because each reading has aged on its
-/// way here.
+/// A lower bound for the lease clock of another process. It is only a bound, because each reading has aged on its way
+/// here. It advances with the monotonic clock, so a sleep of this machine only lowers it until the next reading.
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteClock {
     millis: u64,
@@ -167,16 +201,55 @@ impl RemoteClock {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use tokio::time::sleep;
 
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
 
+    /// The clock of a machine whose monotonic clock is that of tokio.
+    #[derive(Clone)]
+    struct TestClock {
+        started: Instant,
+        slept: Arc<Mutex<Duration>>,
+    }
+
+    impl Clock for TestClock {
+        fn now_millis(&self) -> u64 {
+            unreachable!("leases read no wall clock")
+        }
+
+        fn elapsed(&self) -> Duration {
+            self.started.elapsed() + *self.slept.lock()
+        }
+    }
+
+    fn clock_with_sleep(slept: Arc<Mutex<Duration>>) -> AnyClock {
+        let started = Instant::now();
+        AnyClock::new(TestClock { started, slept })
+    }
+
+    /// The clock of a machine that never sleeps.
+    pub(crate) fn clock() -> AnyClock {
+        clock_with_sleep(Arc::default())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_expires_while_its_machine_sleeps() {
+        let slept = Arc::new(Mutex::default());
+        let lease = Lease::new(clock_with_sleep(slept.clone()));
+        lease.renew(Grant::new(lease.now()));
+        assert!(lease.is_valid());
+        *slept.lock() = Lease::LIMIT;
+        assert!(!lease.is_valid() && lease.has_expired());
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_late_request_waits_for_a_fresh_grant_and_fails_without_one() {
-        let (lease, old) = (Lease::default(), Grant::now());
+        let lease = Lease::new(clock());
+        let fresh = || Grant::new(lease.now());
+        let old = fresh();
         let request = || Lease::scope(Some(lease.clone()), Lease::until_valid());
         let renew_later = async |grant: &dyn Fn() -> Grant| {
             sleep(SECOND).await;
@@ -184,13 +257,13 @@ mod tests {
         };
         let stale = || old;
         assert_eq!(tokio::join!(request(), renew_later(&stale)).0, Err(Expired));
-        assert_eq!(tokio::join!(request(), renew_later(&Grant::now)).0, Ok(()));
+        assert_eq!(tokio::join!(request(), renew_later(&fresh)).0, Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
     async fn slow_links_lengthen_a_lease_only_up_to_the_limit() {
-        let lease = Lease::default();
-        lease.renew(Grant::now().across(SECOND).across(60 * SECOND));
+        let lease = Lease::new(clock());
+        lease.renew(Grant::new(lease.now()).across(SECOND).across(60 * SECOND));
         sleep(Lease::LIMIT * 9 / 10).await;
         assert!(lease.is_valid() && !lease.has_expired());
         sleep(Lease::LIMIT / 10).await;

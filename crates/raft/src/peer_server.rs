@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, timeout};
 use zonemq_wal::GroupId;
-use zonemq_world::{Listener, Network, World};
+use zonemq_world::{AnyClock, Listener, Network, World};
 
 use crate::codec;
 use crate::host::Host;
@@ -44,6 +44,7 @@ pub struct PeerServer {
 /// The state that all connections share.
 struct ServerContext {
     peers: Peers,
+    clock: AnyClock,
     services: Arc<Services>,
     refusals: LogThrottle,
     connections: AtomicU64,
@@ -62,6 +63,7 @@ impl PeerServer {
     ) -> PeerServer {
         let server = Arc::new(ServerContext {
             peers: host.peers.clone(),
+            clock: host.clock.clone(),
             services: Arc::new(Services {
                 groups: host.served.clone(),
                 forwarded,
@@ -137,7 +139,7 @@ where
     answer.known_at = known_at.map_err(io::Error::other)?;
     let number = server.connections.fetch_add(1, Ordering::Relaxed);
     answer.connection = Some(number);
-    let leases = Arc::new(Leases::new(number));
+    let leases = Arc::new(Leases::new(number, server.clock.clone()));
     let answer = Frame {
         rpc_id: 0,
         content: FrameContent::Greeting(answer.encode()),

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sha1::{Digest, Sha1};
-use tokio::time::Instant;
 use zonemq_raft::timing::millis;
 use zonemq_raft::{Grant, Lease};
+use zonemq_world::{AnyClock, Clock};
 
 /// A [`Grant`] as a router sends it: the lease with the number `lease` is valid for `valid_millis` from `at_millis`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,8 @@ const MAX_CLOCK_LEAD_MILLIS: u64 = 10;
 
 #[derive(Debug)]
 pub(crate) struct RouterLeases {
-    started: Instant,
+    clock: AnyClock,
+    started: Duration,
     /// The reading of the lease clock at `started`. It is random, so that a grant for an earlier process at this address is
     /// out of range.
     first_reading: u64,
@@ -38,19 +39,25 @@ pub(crate) struct RouterLeases {
 
 impl RouterLeases {
     /// `session` is the random id of this process. Everybody can read the clock, so that begins at a hash of it.
-    pub(crate) fn new(session: u64) -> RouterLeases {
+    pub(crate) fn new(clock: AnyClock, session: u64) -> RouterLeases {
         let hash = Sha1::digest(session.to_be_bytes());
         let random = u64::from_be_bytes(std::array::from_fn(|at| hash[at]));
         // Only 52 random bits are used, so that the clock fits into a JSON number without rounding.
         RouterLeases {
-            started: Instant::now(),
+            started: clock.elapsed(),
+            clock,
             first_reading: random >> 12,
             by_number: Mutex::default(),
         }
     }
 
     pub(super) fn clock_millis(&self) -> u64 {
-        self.first_reading + millis(self.started.elapsed())
+        self.first_reading + millis(self.clock.elapsed().saturating_sub(self.started))
+    }
+
+    /// A lease without a grant.
+    pub(crate) fn begin(&self) -> Lease {
+        Lease::new(self.clock.clone())
     }
 
     /// Renews the lease that a grant names, and returns it.
@@ -60,7 +67,7 @@ impl RouterLeases {
             // A new lease appears, so forget those that no request holds any more.
             all.retain(|_, lease| lease.is_shared());
         }
-        let lease = all.entry(grant.lease).or_default();
+        let lease = all.entry(grant.lease).or_insert_with(|| self.begin());
         self.renew_this(lease, grant);
         lease.clone()
     }
@@ -71,7 +78,7 @@ impl RouterLeases {
             .contains(&grant.at_millis)
         {
             lease.renew(Grant {
-                at: Instant::now().min(
+                at: lease.now().min(
                     self.started + Duration::from_millis(grant.at_millis - self.first_reading),
                 ),
                 valid_for: Duration::from_millis(grant.valid_millis).min(Lease::LIMIT),
@@ -82,11 +89,27 @@ impl RouterLeases {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn only_a_recent_grant_for_the_same_lease_and_process_renews() {
-        let leases = RouterLeases::new(1 << 60);
+    #[derive(Clone, Default)]
+    struct ManualClock(Arc<Mutex<Duration>>);
+
+    impl Clock for ManualClock {
+        fn now_millis(&self) -> u64 {
+            unreachable!("leases read no wall clock")
+        }
+
+        fn elapsed(&self) -> Duration {
+            *self.0.lock()
+        }
+    }
+
+    #[test]
+    fn only_a_recent_grant_for_the_same_lease_and_process_renews() {
+        let clock = ManualClock::default();
+        let leases = RouterLeases::new(AnyClock::new(clock.clone()), 1 << 60);
         let grant = |lease, at_millis| {
             leases.renew(RouterGrant {
                 lease,
@@ -95,7 +118,7 @@ mod tests {
             })
         };
         let sent = leases.clock_millis();
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        *clock.0.lock() += Duration::from_secs(2);
         let (late, now) = (grant(1, sent), leases.clock_millis());
         for (lease, at) in [(2, now), (1, 7), (1, u64::MAX)] {
             grant(lease, at);

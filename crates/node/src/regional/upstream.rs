@@ -90,14 +90,12 @@ impl Upstream {
     /// clock.
     pub(super) fn grant(&self) -> Option<RouterGrant> {
         let probed = *self.probed.lock();
-        let (at_millis, grant) = (
-            probed.clock?.millis(),
-            Grant::now().across(probed.round_trip),
-        );
+        let at = Duration::from_millis(probed.clock?.millis());
+        let grant = Grant::new(at).across(probed.round_trip);
         let mut leased_until = self.leased_until.lock();
-        *leased_until = (grant.at + grant.valid_for).max(*leased_until);
+        *leased_until = (Instant::now() + grant.valid_for).max(*leased_until);
         Some(RouterGrant {
-            at_millis,
+            at_millis: millis(grant.at),
             valid_millis: millis(grant.valid_for),
             lease: *self.lease.borrow(),
         })

@@ -351,6 +351,7 @@ impl RunningRpcs {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lease::tests::clock;
     use crate::transport::frame::FrameContent;
 
     const GROUP: GroupId = GroupId(0);
@@ -374,7 +375,7 @@ mod tests {
                 2,
                 frames,
                 Recorder::default(),
-                Arc::new(Leases::new(1)),
+                Arc::new(Leases::new(1, clock())),
             ),
             passed_on,
             written,
@@ -446,7 +447,7 @@ mod tests {
             2,
             frames,
             Recorder::default(),
-            Arc::new(Leases::new(1)),
+            Arc::new(Leases::new(1, clock())),
         );
         for number in 0..10 {
             let service = Service::Inspect;

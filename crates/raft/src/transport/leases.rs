@@ -13,6 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_world::{AnyClock, Clock};
 
 use crate::lease::{Grant, Lease};
 use crate::timing::millis;
@@ -38,8 +39,9 @@ pub(crate) type RenewalReply = Vec<Option<(u64, u64)>>;
 pub(crate) struct Leases {
     /// The number of this connection. Renewals name it, because call ids begin again when the caller restarts.
     connection: u64,
+    clock: AnyClock,
     /// When the clock of the connection read [`FIRST_READING`]. That is before the answer to the greeting.
-    origin: Instant,
+    origin: Duration,
     state: Mutex<State>,
     has_calls: Notify,
 }
@@ -55,10 +57,11 @@ struct State {
 }
 
 impl Leases {
-    pub(crate) fn new(connection: u64) -> Leases {
+    pub(crate) fn new(connection: u64, clock: AnyClock) -> Leases {
         Leases {
             connection,
-            origin: Instant::now(),
+            origin: clock.elapsed(),
+            clock,
             state: Mutex::default(),
             has_calls: Notify::new(),
         }
@@ -66,10 +69,11 @@ impl Leases {
 
     /// Stores the grant for the next calls. Returns a reading of the connection's clock, if the caller is due for one.
     pub(crate) fn take_grant(&self, at_millis: u64, valid_millis: u32) -> Option<u64> {
-        let (now, mut state) = (self.origin.elapsed(), self.state.lock());
-        let reading = FIRST_READING + millis(now);
+        let (now, mut state) = (self.clock.elapsed(), self.state.lock());
+        let uptime = now.saturating_sub(self.origin);
+        let reading = FIRST_READING + millis(uptime);
         let age = Duration::from_millis(reading.saturating_sub(at_millis)).min(Lease::LIMIT);
-        state.grant = Some(match Instant::now().checked_sub(age) {
+        state.grant = Some(match now.checked_sub(age) {
             Some(at) => Grant {
                 at,
                 valid_for: Duration::from_millis(valid_millis.into()),
@@ -80,8 +84,8 @@ impl Leases {
                 valid_for: Duration::ZERO,
             },
         });
-        (now >= state.clock_sent_at + CLOCK_READING_INTERVAL).then(|| {
-            state.clock_sent_at = now;
+        (uptime >= state.clock_sent_at + CLOCK_READING_INTERVAL).then(|| {
+            state.clock_sent_at = uptime;
             reading
         })
     }
@@ -89,7 +93,7 @@ impl Leases {
     /// The lease of a call that has just arrived.
     pub(crate) fn begin(&self, rpc_id: u64) -> Option<Lease> {
         let mut state = self.state.lock();
-        let (grant, lease) = (state.grant?, Lease::default());
+        let (grant, lease) = (state.grant?, Lease::new(self.clock.clone()));
         lease.renew(grant);
         if state.calls.is_empty() {
             self.has_calls.notify_one();
@@ -113,11 +117,11 @@ impl Leases {
             extra = PAUSE_PER_CALL
                 .saturating_mul(ids.len().try_into().unwrap_or(u32::MAX))
                 .min(MAX_EXTRA_PAUSE);
-            let asked = Instant::now();
+            let (asked, began) = (self.clock.elapsed(), Instant::now());
             if !ids.is_empty()
                 && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
             {
-                let round_trip = asked.elapsed() + extra / 2;
+                let round_trip = began.elapsed() + extra / 2;
                 self.state.lock().round_trip = round_trip;
                 for (lease, grant) in leases.iter().zip(grants) {
                     if let Some((age, valid)) = grant
@@ -138,13 +142,12 @@ impl Leases {
 
     /// Forgets the calls that have ended. Returns the ids and the leases of the calls whose grants need a renewal.
     fn due_for_renewal(&self) -> (Vec<u64>, Vec<Lease>) {
-        let (now, calls) = (Instant::now(), &mut self.state.lock().calls);
+        let calls = &mut self.state.lock().calls;
         // A call that has ended has dropped its clone of the lease.
         calls.retain(|(_, lease)| lease.is_shared());
-        let is_aging = |lease: &Lease| lease.grant().is_none_or(|it| now >= it.at + RENEWAL_PAUSE);
         calls
             .iter()
-            .filter(|(_, lease)| is_aging(lease))
+            .filter(|(_, lease)| lease.is_older_than(RENEWAL_PAUSE))
             .cloned()
             .unzip()
     }
@@ -153,10 +156,11 @@ impl Leases {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lease::tests::clock;
 
     #[tokio::test(start_paused = true)]
     async fn a_late_call_becomes_valid_only_if_its_caller_still_waits_even_on_a_slow_link() {
-        let leases = Leases::new(1);
+        let leases = Leases::new(1, clock());
         assert!(leases.begin(6).is_none());
         sleep(Duration::from_secs(45)).await;
         leases.take_grant(FIRST_READING, 500);

@@ -1,11 +1,12 @@
 //! The RPCs of a client that wait for messages of the peer.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::lease::{Grant, Lease};
+use crate::lease::Lease;
 use crate::timing::millis;
 use crate::transport::frame::{Frame, FrameContent};
 
@@ -18,15 +19,15 @@ pub(crate) enum ReplySink {
 }
 
 impl ReplySink {
-    /// The age of this RPC's [`Grant`], and how long that is valid, both in milliseconds.
+    /// The age of this RPC's [grant](crate::lease::Grant), and how long that is valid, both in milliseconds.
     pub(crate) fn grant(&self) -> (u64, u64) {
-        let grant = match self {
-            ReplySink::Call(_, Some(lease)) => lease.grant(),
-            _ => Some(Grant::now()),
+        let (age, valid_for) = match self {
+            ReplySink::Call(_, Some(lease)) => {
+                (lease.age_and_validity()).unwrap_or((Lease::LIMIT, Duration::ZERO))
+            }
+            _ => (Duration::ZERO, Lease::SHORTEST),
         };
-        grant.map_or((millis(Lease::LIMIT), 0), |it| {
-            (millis(it.at.elapsed()), millis(it.valid_for))
-        })
+        (millis(age), millis(valid_for))
     }
 }
 
