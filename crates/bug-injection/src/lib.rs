@@ -81,6 +81,8 @@ bugs! {
     RepeatedUnderANewId = "repeated-under-a-new-id",
     /// A repeated send goes to the queue's home, although its first attempt may have gone to another partition.
     RepeatSkipsTheHome = "repeat-skips-the-home",
+    /// The home has stored a repeated send, and its late first attempt goes to a partition of the newly spread queue.
+    LateAttemptLeavesTheHome = "late-attempt-leaves-the-home",
     /// The regional router passes on a status 4xx of a repeat, although the first attempt has stored the message.
     RefusalOfRepeatPassedOn = "refusal-of-repeat-passed-on",
     /// A leader answers reads such as ListQueues from its own state, without confirming that it still leads.

@@ -20,6 +20,7 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
 use zonemq_raft::Lease;
+use zonemq_world::World;
 
 use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};

@@ -209,9 +209,10 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::LeaseIgnored | Bug::ResumedUnderANewId | Bug::ResumedOvertakesAttempt => {
             "groups resumed-receives"
         }
-        Bug::RepeatedUnderANewId | Bug::RepeatSkipsTheHome | Bug::RefusalOfRepeatPassedOn => {
-            "groups repeats"
-        }
+        Bug::RepeatedUnderANewId
+        | Bug::RepeatSkipsTheHome
+        | Bug::LateAttemptLeavesTheHome
+        | Bug::RefusalOfRepeatPassedOn => "groups repeats",
         Bug::RouterMixesClusters => "groups other-cluster",
         Bug::NearestPartitionFills => "groups balance",
         Bug::RepairNotKept => FLIPS,

@@ -53,19 +53,22 @@ pub(super) enum Content {
 }
 
 impl Nodes {
-    /// Returns a way to the best node that can be reached. The error is a message for the client.
+    /// Returns a way to the best node that can be reached. A node at which the request has just `failed` comes last, since
+    /// its next probe may be 0.1 s away. The error is a message for the client.
     pub(super) async fn connect(
         &self,
         needed: Reach,
         may_use_link: bool,
+        failed: Option<&Arc<Upstream>>,
     ) -> Result<(Arc<Upstream>, Way), String> {
         if may_use_link
+            && failed.is_none()
             && let Some(best) = self.choice.borrow().nodes.first()
             && let Some(link) = best.link()
         {
             return Ok((best.clone(), Way::Link(link)));
         }
-        Box::pin(self.search(needed, may_use_link)).await
+        Box::pin(self.search(needed, may_use_link, failed)).await
     }
 
     /// Tries the nodes in turn. If the best node is near its connection limit, nodes with room come first, since a request
@@ -74,6 +77,7 @@ impl Nodes {
         &self,
         needed: Reach,
         may_use_link: bool,
+        failed: Option<&Arc<Upstream>>,
     ) -> Result<(Arc<Upstream>, Way), String> {
         if self.choice.borrow().nodes.is_empty() {
             let mut choice = self.choice.clone();
@@ -83,6 +87,9 @@ impl Nodes {
         let mut nodes = self.choice.borrow().nodes.clone();
         if nodes.first().is_some_and(|it| !it.has_room()) {
             nodes.sort_by_cached_key(|it| !it.has_room());
+        }
+        if let Some(failed) = failed {
+            nodes.sort_by_key(|it| Arc::ptr_eq(it, failed));
         }
         for node in nodes {
             if let Some(link) = node.link().filter(|_| may_use_link) {

@@ -38,6 +38,7 @@ use crate::http::origin_check::OriginCheck;
 use crate::http::refusal::Refusal;
 use crate::http::request_body::RequestBodies;
 
+/// The pause before each repeat but the first, which goes to another node at once.
 const REPEAT_PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) struct Forwarder {
@@ -136,8 +137,12 @@ impl Forwarder {
             is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
         // Why the latest attempt has failed that may have had an effect.
         let mut failure: Option<String> = None;
+        let mut failed_node = None;
         loop {
-            let connected = self.nodes.connect(needed, may_use_link).await;
+            let connected = (self
+                .nodes
+                .connect(needed, may_use_link, failed_node.as_ref()))
+            .await;
             let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
             let identity = attempts.as_ref().map(Attempts::identity);
             let caller = Caller {
@@ -184,8 +189,10 @@ impl Forwarder {
             if !attempts.as_mut().is_some_and(|it| it.go_on_after(&node)) {
                 return Err(why);
             }
-            failure = Some(why);
-            Box::pin(sleep(REPEAT_PAUSE)).await;
+            failed_node = Some(node);
+            if failure.replace(why).is_some() {
+                Box::pin(sleep(REPEAT_PAUSE)).await;
+            }
         }
     }
 }

@@ -19,6 +19,7 @@ use zonemq_raft::{Group, GroupId, Leadership};
 use super::balance::Balance;
 use super::lines::Lines;
 use super::route::Route;
+use super::spread_sightings::SpreadSightings;
 use super::unfinished_batches::UnfinishedBatches;
 use super::ways::Ways;
 use crate::leader::service::LeaderService;
@@ -42,6 +43,7 @@ pub(crate) struct Groups {
     pub(super) polls: Lines,
     pub(super) balance: Mutex<Balance>,
     pub(super) unfinished_batches: UnfinishedBatches,
+    pub(super) spread_sightings: SpreadSightings,
     /// The groups that other nodes can reach, from which detours are chosen.
     pub(super) ways: Mutex<Ways>,
     /// For each group, the time until which its channels to other groups count as lagging.
@@ -81,6 +83,7 @@ impl Groups {
             polls: Lines::default(),
             balance: Mutex::default(),
             unfinished_batches: UnfinishedBatches::default(),
+            spread_sightings: SpreadSightings::default(),
             ways: Mutex::default(),
             lagging: watch::Sender::default(),
             started: Instant::now(),

@@ -27,5 +27,6 @@ pub(crate) mod route;
 mod routed_request;
 pub(crate) mod router;
 mod spread_requests;
+mod spread_sightings;
 mod unfinished_batches;
 pub(crate) mod ways;

@@ -9,6 +9,9 @@
 //! | publish; send or visibility change in the home | under the router's id | under the same id |
 //! | delete; read | under an id of the node | executed again, which does no harm |
 //! | all others | under an id of the node | fails without being executed |
+//!
+//! A send to a spread queue is among the others. So a repeat is executed only if the home says that its queue is not spread,
+//! and [a late first attempt](super::spread_sightings) then goes to no other partition.
 
 use std::time::Duration;
 
@@ -18,6 +21,7 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::spread::Spread;
+use zonemq_raft::Lease;
 
 use super::router::{Router, Unavailable};
 
@@ -26,7 +30,8 @@ use super::router::{Router, Unavailable};
 pub(crate) struct Repeatable {
     pub(crate) id: RequestId,
     pub(crate) earlier_attempts: u64,
-    /// For a repeat: how much longer the lease of the first attempt may be valid.
+    /// For a repeat: how much longer the lease of the first attempt may be valid. It matters only if that attempt may
+    /// be at a node of the last release.
     pub(crate) first_lease: Duration,
 }
 
@@ -53,6 +58,26 @@ impl Repeatable {
 }
 
 impl Router {
+    /// Executes a command for a spread queue. `id` is that of a regional router, which may have repeated the command.
+    pub(super) async fn execute_outside_home(
+        &self,
+        command: &Command,
+        requester: Option<&Requester>,
+        id: Option<RequestId>,
+        spread: Spread,
+        since: Instant,
+    ) -> Result<Reply, Unavailable> {
+        if let Some(lease) = id.and_then(|_| Lease::current())
+            && !is_injected(Bug::LateAttemptLeavesTheHome)
+        {
+            let admitted = self.groups.spread_sightings.admit(spread.id, &lease).await;
+            admitted.map_err(|_| {
+                Unavailable::because("The regional router has given up this request.")
+            })?;
+        }
+        self.execute_spread(command, requester, spread, since).await
+    }
+
     /// Executes the command of a request that another node may have executed.
     pub(crate) async fn execute_repeat(
         &self,
@@ -79,9 +104,11 @@ impl Router {
             if let Command::SendMessages { queue, .. } = command
                 && !is_injected(Bug::RepeatSkipsTheHome)
             {
-                // The first attempt can choose a partition while it has a lease. If the queue is not spread after that,
-                // it has gone to the home or nowhere. Only the home knows that for certain.
-                sleep_until(first_lease_ends).await;
+                let rules = self.groups.cluster().read(|it| it.cluster().rules);
+                if !rules.guard_first_attempts() {
+                    // A node of the last release can choose a partition for the first attempt while that has a lease.
+                    sleep_until(first_lease_ends).await;
+                }
                 if self.knows_as_spread(home, queue).await? {
                     return Err(refusal());
                 }

@@ -184,7 +184,7 @@ impl Router {
             } else if self.names_partitions(command) {
                 Box::pin(self.execute_by_keys(home, command, requester)).await?
             } else if let Some(spread) = self.known_spread(command) {
-                Box::pin(self.execute_spread(command, requester, spread, since)).await?
+                Box::pin(self.execute_outside_home(command, requester, id, spread, since)).await?
             } else {
                 self.execute_under(id, home, command, requester).await?
             };
@@ -192,7 +192,8 @@ impl Router {
             match (Spread::told_by(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
                     let again =
-                        Box::pin(self.execute_spread(command, requester, spread, since)).await?;
+                        Box::pin(self.execute_outside_home(command, requester, id, spread, since))
+                            .await?;
                     return if has_stored(&reply) {
                         Unavailable::if_throttled(again)
                     } else {
