@@ -156,36 +156,34 @@ impl Elections {
             if holds_paper_elections() {
                 return pending().await;
             }
-            let mut event = Event::LeaseTimer;
             if let Action::SetLeaseTimer(until) = self.step(Event::ConnectionClosed) {
                 // Only the first refusal after a connection counts. Otherwise, a node that hears its leader, but cannot
                 // call it, would run between any two heartbeats.
-                let may_end_lease = was_connected && self.leaders_read_without_lease();
-                tokio::select! {
-                    biased;
-                    () = self.sleep_until(until) => {}
-                    () = self.until_refused(leader), if may_end_lease => event = Event::ConnectionRefused,
+                let refused = timeout_at(self.machine.origin + until, self.until_refused(leader));
+                if was_connected && let Ok(event) = refused.await {
+                    match self.step(event) {
+                        Action::Continue => {}
+                        next => return next,
+                    }
                 }
+                self.sleep_until(until).await;
             }
-            match self.step(event) {
+            match self.step(Event::LeaseTimer) {
                 Action::Continue => {}
                 next => return next,
             }
         }
     }
 
-    fn leaders_read_without_lease(&self) -> bool {
-        applied::read(&self.applied, |it| it.cluster().rules.read_without_lease())
-    }
-
     /// Connects to the leader again and again, until its machine refuses that.
-    async fn until_refused(&self, leader: NodeId) {
+    async fn until_refused(&self, leader: NodeId) -> Event {
         loop {
             // A message of the leader that was read after the refusal would renew the lease.
             sleep(UNREAD_GRACE).await;
             self.peers.gone(leader, self.guard.group).await;
             if self.peers.refuses_connections(leader) {
-                return;
+                let rules = applied::read(&self.applied, |state| state.cluster().rules);
+                return Event::ConnectionRefused(rules);
             }
         }
     }

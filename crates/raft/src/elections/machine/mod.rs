@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use zonemq_bug_injection::holds_paper_elections;
+use zonemq_queue::cluster::rules::RulesVersion;
 
 use crate::members::GroupMembers;
 use crate::transport::frame::Service;
@@ -60,8 +61,8 @@ pub(super) enum Event {
     /// The action is complete, or its time is up.
     Done,
     ConnectionClosed,
-    /// After its connection had closed, the leader's machine has refused a new one.
-    ConnectionRefused,
+    /// After its connection had closed, the leader's machine has refused a new one. These rules are in force.
+    ConnectionRefused(RulesVersion),
     LeaseTimer,
     /// This node has refused a pre-vote, which may shorten its [`Action::Sleep`].
     PreVoteRefused,
@@ -83,7 +84,7 @@ pub(super) enum Action {
     AwaitMembership,
     /// Wait until this time. Meanwhile report [`Event::ConnectionClosed`] if the leader cannot be reached.
     Watch(Time),
-    /// Go on watching, and report [`Event::LeaseTimer`] at this time, or [`Event::ConnectionRefused`] before it.
+    /// Go on watching, and report [`Event::LeaseTimer`] at this time. Until then, report [`Event::ConnectionRefused`].
     SetLeaseTimer(Time),
     /// Report [`Event::Random`].
     Draw,
@@ -168,7 +169,7 @@ impl Machine {
             (phase @ Phase::Watching(_), Event::ConnectionClosed) => {
                 (phase, Action::SetLeaseTimer(follower::lease_end(view)))
             }
-            (Phase::Watching(_), Event::ConnectionRefused) => {
+            (Phase::Watching(_), Event::ConnectionRefused(rules)) if rules.read_without_lease() => {
                 self.is_leader_gone = true;
                 self.pause(view)
             }

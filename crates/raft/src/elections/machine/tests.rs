@@ -59,7 +59,7 @@ struct Cluster {
     in_flight: Vec<Message>,
     cut: BTreeSet<(NodeId, NodeId)>,
     committed: Option<LogId>,
-    keeps_leases: bool,
+    rules: RulesVersion,
     output: String,
 }
 
@@ -80,7 +80,8 @@ impl Cluster {
         let links: BTreeSet<_> = links.collect();
         match step.directive.clone().as_str() {
             "cluster" => {
-                self.keeps_leases = step.take_flag("last-release").unwrap();
+                let rules = step.try_take_arg("rules").unwrap();
+                self.rules = rules.map_or(RulesVersion::NEWEST, RulesVersion);
                 self.create(number(step, "voters").unwrap());
             }
             "set" => self.set(&nodes, step),
@@ -281,14 +282,13 @@ impl Cluster {
         }
         let leader = self.nodes[&id].view.leader;
         let refuses = leader.is_some_and(|it| self.is(it, ["killed", "refusing"]));
-        let may_end_lease = refuses && !self.keeps_leases;
         let node = self.node(id);
         let now = node.view.now;
-        if std::mem::replace(&mut node.is_connected, !node.view.is_leader_lost) && may_end_lease {
+        if std::mem::replace(&mut node.is_connected, !node.view.is_leader_lost) && refuses {
             node.redial = Some(now + UNREAD_GRACE);
         }
         if node.redial.take_if(|at| *at <= now).is_some() {
-            self.step(id, Event::ConnectionRefused);
+            self.step(id, Event::ConnectionRefused(self.rules));
         } else if node.lease_timer.take_if(|at| *at <= now).is_some() {
             self.step(id, Event::LeaseTimer);
         } else if node.lease_timer.is_none() && leader.is_some() && node.view.is_leader_lost {
