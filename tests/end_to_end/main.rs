@@ -38,6 +38,8 @@ mod restarts;
 mod scenario_runs;
 mod send_command;
 mod signals;
+#[cfg(target_os = "linux")]
+mod sleeping_leader;
 mod slow_zones;
 mod spread_queues;
 mod surface;

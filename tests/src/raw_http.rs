@@ -177,14 +177,16 @@ impl Api {
         drop(self.connect_and_send(request).await);
     }
 
-    async fn connect_and_send(&self, request: &[u8]) -> TcpStream {
+    /// Sends raw bytes on a new connection, and returns that.
+    pub async fn connect_and_send(&self, request: &[u8]) -> TcpStream {
         let mut connection = TcpStream::connect(self.address).await.expect("connected");
         connection.write_all(request).await.expect("written");
         connection
     }
 }
 
-async fn read_to_end(connection: &mut TcpStream) -> String {
+/// Reads the whole response on a connection that the node then closes.
+pub async fn read_to_end(connection: &mut TcpStream) -> String {
     let mut answer = String::new();
     let read = connection.read_to_string(&mut answer).await;
     read.expect("the node closes the connection after its answer");
