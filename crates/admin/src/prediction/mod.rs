@@ -4,6 +4,7 @@
 
 mod cluster_view;
 mod disks;
+mod election;
 mod node_names;
 mod predict;
 mod queue_groups;

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::cluster_view::{ClusterView, ProcessState};
 use super::disks::{accepts_sends, describe_full_disks, describe_throttled_disks};
+use super::election::describe_election;
 use super::node_names::names;
 
 /// Followers start an election after this time without a heartbeat.
@@ -17,8 +18,6 @@ pub const MAX_ROUND_TRIP_MILLIS: u64 = 600;
 const SLOW_LEADER_STAYS: Duration = Duration::from_secs(10);
 /// and only for this gain beyond half of its time. It includes what a commit takes without faults.
 const SLOW_LEADER_MARGIN_MILLIS: u64 = 15;
-/// Slower votes miss the first round of an election.
-const QUICK_VOTE_MILLIS: u64 = 100;
 /// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.
 const HIGH_LOSS_RATE: f64 = 0.1;
 
@@ -266,12 +265,8 @@ fn describe_leadership(
             let hands_over = |leader| restarted.contains(&leader) || after.is_full(leader);
             let when = if after.leader.is_some_and(hands_over) {
                 "when the leader has handed over"
-            } else if is_noticed_late(after) {
-                "after an election, which may take 4 s: the leader is heard, but hears nobody"
-            } else if vote_millis(after, candidates) > QUICK_VOTE_MILLIS {
-                "after an election, in some seconds: disks or links are slow, and so are votes"
             } else {
-                "after an election, in about half a second"
+                describe_election(after, candidates)
             };
             format!("{stay}: writes go on {when}. {who} leads{margin}.")
         }
@@ -290,17 +285,6 @@ fn describe_leadership(
     }
 }
 
-/// How long the slowest candidate waits for a vote.
-fn vote_millis(after: &ClusterView, candidates: &[u64]) -> u64 {
-    let links = after.links();
-    let way = |from: u64, to: u64| links.link(from, to).latency_millis;
-    let votes = candidates.iter().flat_map(|from| {
-        let others = candidates.iter().filter(move |to| *to != from);
-        others.map(move |to| way(*from, *to) + after.fsync_millis(*to) + way(*to, *from))
-    });
-    votes.max().unwrap_or(0)
-}
-
 /// The number of voters that hear a leader in time, including itself. The others start elections, but get no votes
 /// from these.
 fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
@@ -316,20 +300,6 @@ fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
         after.connected(leader, *id) && late < ELECTION_TIMEOUT_MILLIS
     };
     after.voters().filter(hears).count()
-}
-
-/// Whether a leader still sends heartbeats, so that followers do not notice its failure.
-fn is_noticed_late(after: &ClusterView) -> bool {
-    let Some(leader) = after.leader.filter(|leader| after.runs(*leader)) else {
-        return false;
-    };
-    let links = after.links();
-    let hear_it = after
-        .voters()
-        .filter(|id| *id != leader && after.runs(*id))
-        .filter(|id| links.link(leader, *id).passage.is_open())
-        .count();
-    hear_it + 1 >= after.majority()
 }
 
 /// Additional delays, for the worst possible leader.
@@ -378,7 +348,7 @@ impl DelayMillis {
     }
 }
 
-/// Describes the additional delay of writes, and whether the leader keeps its lease.
+/// Describes the additional delay of writes and reads, and whether the leader keeps its lease.
 fn describe_delay(delay: &DelayMillis) -> Option<String> {
     if delay.slowest_write == 0 {
         return None;
@@ -396,8 +366,12 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
     } else {
         String::new()
     };
+    let read = match delay.round_trip {
+        0 => String::new(),
+        round_trip => format!(", and a read about {round_trip} ms"),
+    };
     Some(format!(
-        "A write waits for its majority about {write} ms longer.{lease}"
+        "A write waits for its majority about {write} ms longer{read}.{lease}"
     ))
 }
 

@@ -176,7 +176,10 @@ fn write_latency_is_that_of_the_fastest_majority() {
     assert!(predicted(&one).1.contains("as fast as before"));
     let both = one.with_effects(&[slow(1, 3), slow(3, 1)]);
     let says = predicted(&both).1;
-    assert!(says.contains("about 700 ms longer"), "{says}");
+    assert!(
+        says.contains("about 700 ms longer, and a read about 700 ms."),
+        "{says}"
+    );
     assert!(
         says.contains("takes no writes until its links are faster"),
         "{says}"
@@ -197,8 +200,19 @@ fn write_latency_is_that_of_the_fastest_majority() {
     assert!(predicted(&one).1.contains("as fast as before"));
     let two = one.with_effects(&[disk(3)]);
     let says = predicted(&two).1;
-    assert!(says.contains("about 500 ms longer"), "{says}");
+    assert!(says.contains("about 500 ms longer."), "{says}");
     assert!(!says.contains("heartbeats"), "{says}");
+}
+
+#[test]
+fn killed_leader_is_replaced_sooner_than_a_paused_one() {
+    for (state, when) in [
+        (ProcessState::Down, "within a tenth of a second"),
+        (ProcessState::Paused, "in about half a second"),
+    ] {
+        let says = predicted(&cluster(3, Some(1)).with_state(&[1], state)).1;
+        assert!(says.contains(when), "{says}");
+    }
 }
 
 #[test]
