@@ -9,13 +9,15 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
+use tokio::io::AsyncWriteExt;
 use zonemq_tests::binary;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::raw_http::{Api, JSON, read_to_end};
 
 /// Longer than each lease of the nodes.
 const SLEEP: Duration = Duration::from_secs(2);
+/// How often each kind of read is sent.
+const REPEATS: usize = 10;
 
 /// Writes a program that runs zonemq with `sleeping_clock.c`. Returns it, and the file that the library reads.
 fn program_with_sleeping_clock(folder: &Path) -> (PathBuf, File) {
@@ -38,15 +40,14 @@ fn program_with_sleeping_clock(folder: &Path) -> (PathBuf, File) {
     (program, state)
 }
 
-/// Puts a request into the socket buffer of a node, which need not run.
-async fn begin(api: &Api, operation: &str, input: &Value) -> TcpStream {
+/// A call in AWS JSON, after which the node closes the connection.
+fn request(operation: &str, input: &Value) -> String {
     let body = input.to_string();
-    let request = format!(
+    format!(
         "POST / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nX-Amz-Target: AmazonSQS.{operation}\r\n\
          Content-Type: {JSON}\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
-    );
-    api.connect_and_send(request.as_bytes()).await
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,22 +61,34 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     let (pid, other) = (old.pid.expect("it runs"), old.id % 3 + 1);
     let sleeper = Api::of(&cluster, old.id);
     let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 0});
-    // Now a majority has just confirmed the leader.
+    let calls = [
+        (
+            request("GetQueueUrl", &json!({"QueueName": "created"})),
+            "/created",
+        ),
+        (request("ListQueues", &json!({})), "/created"),
+        (request("ReceiveMessage", &receive), "\"sent\""),
+    ];
+    let mut reads = Vec::new();
+    for call in calls.iter().cycle().take(3 * REPEATS) {
+        reads.push((sleeper.connect_and_send(b"").await, call));
+    }
+    // After this call, the leader has accepted the connections, and a majority has just confirmed it.
     sleeper.call("ReceiveMessage", &receive).await.ok();
 
     kill(Pid::from_raw(pid), Signal::SIGSTOP).expect("it is there");
     let fell_asleep = Instant::now();
+    // The node will read its sockets in the order in which they got data. So the requests begin before the new leader
+    // calls it, but end only after the changes are acknowledged.
+    for (connection, (request, _)) in &mut reads {
+        (connection.write_all(&request.as_bytes()[..1]).await).expect("written");
+    }
     cluster.create_queue(other, "created").await;
-    let mut reads = Vec::new();
-    for _ in 0..10 {
+    for _ in 0..REPEATS {
         orders.through(&cluster.client(other)).send("sent").await;
-        let url = begin(&sleeper, "GetQueueUrl", &json!({"QueueName": "created"})).await;
-        reads.push((url, "/created"));
-        reads.push((begin(&sleeper, "ListQueues", &json!({})).await, "/created"));
-        reads.push((
-            begin(&sleeper, "ReceiveMessage", &receive).await,
-            "\"sent\"",
-        ));
+    }
+    for (connection, (request, _)) in &mut reads {
+        (connection.write_all(&request.as_bytes()[1..]).await).expect("written");
     }
     tokio::time::sleep_until((fell_asleep + SLEEP).into()).await;
     let missed = i64::try_from(fell_asleep.elapsed().as_nanos()).expect("seconds");
@@ -83,7 +96,7 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     (sleep_file.write_all_at(state.as_flattened(), 0)).expect("written");
     kill(Pid::from_raw(pid), Signal::SIGCONT).expect("it is there");
 
-    for (mut connection, expected) in reads {
+    for (mut connection, (_, expected)) in reads {
         let response = read_to_end(&mut connection).await;
         assert!(response.contains(expected), "stale: {response}");
     }
