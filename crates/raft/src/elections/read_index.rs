@@ -19,6 +19,7 @@ use tokio::sync::{Notify, SetOnce};
 use tokio::time::{Instant, timeout_at};
 use zonemq_bug_injection::{Bug, is_injected};
 
+use crate::coalescing::{Added, coalesce};
 use crate::raft::Raft;
 use crate::timing::{LEADER_LEASE, QUORUM_LEASE};
 
@@ -56,6 +57,7 @@ struct Shared {
 #[derive(Debug)]
 struct Round {
     due: Instant,
+    requests: usize,
     is_confirmed: Arc<SetOnce<bool>>,
 }
 
@@ -71,9 +73,11 @@ impl ReadRounds {
             }
             let round = next.get_or_insert_with(|| Round {
                 due,
+                requests: 0,
                 is_confirmed: Arc::default(),
             });
             round.due = round.due.min(due);
+            round.requests += 1;
             round.is_confirmed.clone()
         };
         *is_confirmed.wait().await
@@ -87,26 +91,41 @@ impl ReadRounds {
 
     async fn run_with<F: Future<Output = bool>>(&self, confirm: impl Fn() -> F) {
         loop {
-            let round = self.next_due().await;
-            // Only this task sets the result, and only once.
-            let _ = round.is_confirmed.set(confirm().await);
+            self.until_due().await;
+            self.gather().await;
+            let round = self.0.next.lock().take();
+            if let Some(round) = round {
+                // Only this task sets the result, and only once.
+                let _ = round.is_confirmed.set(confirm().await);
+            }
         }
     }
 
-    /// Waits until the next round is due, and closes it to further requests.
-    async fn next_due(&self) -> Round {
+    async fn until_due(&self) {
         let Shared { next, changed } = &*self.0;
         loop {
-            // Checked without a timer, which would round the time up to the next millisecond.
-            if let Some(round) = next.lock().take_if(|it| it.due <= Instant::now()) {
-                return round;
-            }
             let due = next.lock().as_ref().map(|it| it.due);
             match due {
+                // Checked without a timer, which would round the time up to the next millisecond.
+                Some(due) if due <= Instant::now() => return,
                 Some(due) => drop(timeout_at(due, changed.notified()).await),
                 None => changed.notified().await,
             }
         }
+    }
+
+    /// Lets the requests that are arriving right now join, because a round costs as much CPU time as several reads.
+    async fn gather(&self) {
+        let requests = || self.0.next.lock().as_ref().map(|it| it.requests);
+        let mut seen = requests();
+        coalesce(|| {
+            if std::mem::replace(&mut seen, requests()) < seen {
+                Added::Some
+            } else {
+                Added::Nothing
+            }
+        })
+        .await;
     }
 }
 
