@@ -33,6 +33,10 @@ pub(in crate::scripted_checks) fn check_repeats(seed: u64) -> anyhow::Result<Vec
     }
     let mut violations = region.operator.violations(result);
     drop(region);
+    let mut region = Region::start(Operator::in_three_zones(seed, 1, 3)?, None)?;
+    let result = region.late_attempt(delay(600)).context("late attempt");
+    violations.extend(region.operator.violations(result));
+    drop(region);
     let operator = Operator::in_three_zones(with_signatures(seed)?, 1, 0)?;
     let mut region = Region::start(operator, None)?;
     let result = region.refused_repeat().context("refused repeat");
@@ -169,6 +173,35 @@ impl Region {
                 "the send of {body} got {response:?}, and the queue has {stored:?}"
             );
         }
+        Ok(())
+    }
+
+    /// The repeat is stored and the queue is spread, before the first attempt reaches its node under a valid lease.
+    fn late_attempt(&mut self, phase: Duration) -> anyhow::Result<()> {
+        let node = self.used_node()?;
+        let link = (self.router.ip(), self.operator.cluster.host(node).ip);
+        let set_latency = |operator: &Operator, latency_millis| {
+            let rule = LinkRule {
+                latency_millis,
+                ..LinkRule::default()
+            };
+            operator.cluster.fabric.set(link.0, link.1, rule);
+        };
+        self.open_connections()?;
+        // Probes over a slow link lengthen the lease to 1.4 s.
+        set_latency(&self.operator, 450);
+        self.operator.pass(2 * SECOND + phase)?;
+        set_latency(&self.operator, 1_300);
+        let send = self.begin_send("once");
+        self.operator.pass(SECOND / 100)?;
+        // The node learns only much later that the router has given up.
+        set_latency(&self.operator, 5_000);
+        self.operator.finish(send)??;
+        self.operator.spread(QUEUE)?;
+        self.operator.pass(2 * SECOND)?;
+        set_latency(&self.operator, 0);
+        let stored = self.operator.receive_all(QUEUE)?;
+        ensure!(stored == ["once"], "the queue has {stored:?}");
         Ok(())
     }
 
