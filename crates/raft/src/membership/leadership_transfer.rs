@@ -9,6 +9,16 @@ use crate::group::Group;
 use crate::types::NodeId;
 
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A voter that has been silent for this long becomes the successor only if there is no other.
+const SILENT_AFTER: Duration = Duration::from_secs(1);
+
+/// How a transfer has ended.
+#[derive(PartialEq, Eq)]
+enum Transfer {
+    Done,
+    SuccessorStopped,
+    Failed,
+}
 
 impl Group {
     /// If this node leads, transfers leadership to the voter with the most complete log: see [`Group::hand_over_to`].
@@ -21,47 +31,63 @@ impl Group {
     /// `may_lead` is true. Returns whether another node has taken over.
     ///
     /// Meanwhile this node accepts no writes and sends no heartbeats. The successor waits up to 0.6 s until it has all
-    /// of this node's log. The transfer is given up after two seconds, or if the successor has stopped, as when a whole
-    /// cluster is shut down. Then any of the other voters may be elected.
+    /// of this node's log. If it has stopped, any other voter that answers takes its place, because openraft cannot
+    /// cancel a transfer. After two seconds, the transfer is given up, and the other voters may elect a leader.
     pub async fn hand_over_to(&self, may_lead: impl Fn(NodeId) -> bool) -> bool {
-        let metrics = self.raft().metrics().borrow_watched().clone();
-        let members = self.members();
-        let is_successor =
-            |node: NodeId| node != self.me() && members.is_voter(node) && may_lead(node);
-        let best = metrics
-            .replication
-            .iter()
-            .flatten()
-            .filter(|(node, _)| is_successor(**node))
-            .max_by_key(|(_, matching)| matching.map(|id| id.index));
-        let Some((&successor, _)) = best else {
+        let answers = |node| self.peers().answers_within(node, SILENT_AFTER);
+        let successor = self.most_complete(|node| may_lead(node) && answers(node));
+        let Some(successor) = successor.or_else(|| self.most_complete(may_lead)) else {
             return false;
         };
+        let mut transfer = self.transfer_to(successor).await;
+        if transfer == Transfer::SuccessorStopped
+            && let Some(other) = self.most_complete(|node| node != successor && answers(node))
+        {
+            transfer = self.transfer_to(other).await;
+        }
+        transfer == Transfer::Done
+    }
+
+    /// The other voter with the most complete log among the chosen ones. `None` unless this node leads.
+    fn most_complete(&self, is_chosen: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+        let replication = self.raft().metrics().borrow_watched().replication.clone()?;
+        let members = self.members();
+        let others = replication
+            .into_iter()
+            .filter(|(node, _)| *node != self.me());
+        let chosen = others.filter(|(node, _)| members.is_voter(*node) && is_chosen(*node));
+        let (node, _) = chosen.max_by_key(|(_, matching)| matching.map(|id| id.index))?;
+        Some(node)
+    }
+
+    async fn transfer_to(&self, successor: NodeId) -> Transfer {
         let me = self.me();
         let mut leadership = self.leadership();
-        let began = (metrics.current_term, Instant::now());
+        let term = self.raft().metrics().borrow_watched().current_term;
+        let began = (term, Instant::now());
         // Keep the time of an earlier attempt in this term, which has already stopped the writes.
         self.transfer.send_modify(|known| {
             *known = known.filter(|it| it.0 == began.0).or(Some(began));
         });
         let asked = self.raft().trigger().transfer_leader(successor).await;
         if asked.is_err() {
-            return false;
+            return Transfer::Failed;
         }
         tokio::select! {
             now = leadership.wait_for(|now| now.leader.is_some_and(|leader| leader != me)) => {
-                if now.is_ok() {
-                    tracing::info!(successor, "transferred leadership");
+                if now.is_err() {
+                    return Transfer::Failed;
                 }
-                now.is_ok()
+                tracing::info!(successor, "transferred leadership");
+                Transfer::Done
             }
             _ = self.peers().gone(successor, self.id()) => {
                 tracing::info!(successor, "the transfer of leadership was given up: the successor has stopped");
-                false
+                Transfer::SuccessorStopped
             }
             () = sleep(HAND_OVER_TIMEOUT) => {
                 tracing::warn!(successor, "the transfer of leadership timed out");
-                false
+                Transfer::Failed
             }
         }
     }

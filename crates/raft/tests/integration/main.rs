@@ -418,3 +418,15 @@ async fn leadership_transfer_to_a_stopped_node_does_not_block_the_leader() {
     given_up.expect("the transfer is given up");
     leader.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_voter_takes_the_place_of_a_successor_that_has_stopped() {
+    let (_site, mut nodes) = Site::with_queue().await;
+    assert_equal_state(&nodes).await;
+    let old = leader_known_to(&nodes[&1]).await;
+    let stopped = old % 3 + 1;
+    nodes.remove(&stopped).unwrap().stop().await;
+    assert!(nodes[&old].group.hand_over_to(|it| it == stopped).await);
+    assert_eq!(leader_known_to(&nodes[&old]).await, stopped % 3 + 1);
+    stop_all(nodes).await;
+}
