@@ -1,6 +1,6 @@
 //! Predicts how long it takes to replace a failed leader.
 
-use zonemq_faults::{LinkRule, Passage};
+use zonemq_faults::LinkRule;
 
 use super::cluster_view::{ClusterView, ProcessState};
 
@@ -31,17 +31,16 @@ fn vote_millis(after: &ClusterView, candidates: &[u64]) -> u64 {
     votes.max().unwrap_or(0)
 }
 
-/// Whether the leader refuses the connections of all candidates, as when its process has ended, and their votes take no
-/// extra time.
+/// Whether the leader's process has ended, and neither that news nor the votes take extra time.
 fn is_noticed_at_once(after: &ClusterView, candidates: &[u64]) -> bool {
-    let links = after.links();
-    let refuses = |leader: u64, candidate: u64| {
-        let rule = links.link(candidate, leader);
-        let is_down = (after.node(leader)).is_some_and(|it| it.state == ProcessState::Down);
-        rule.passage == Passage::Refused || (is_down && rule == LinkRule::default())
+    let Some(leader) = after.leader.and_then(|it| after.node(it)) else {
+        return false;
     };
-    let refuses_all = |leader| candidates.iter().all(|it| refuses(leader, *it));
-    after.leader.is_some_and(refuses_all) && vote_millis(after, candidates) == 0
+    let links = after.links();
+    let is_near = |candidate: &u64| links.link(leader.id, *candidate) == LinkRule::default();
+    leader.state == ProcessState::Down
+        && candidates.iter().all(is_near)
+        && vote_millis(after, candidates) == 0
 }
 
 /// Whether a leader still sends heartbeats, so that followers do not notice its failure.
