@@ -25,7 +25,6 @@ use crate::clock::queue_time::QueueTime;
 use crate::clock_sync::ClockSync;
 use crate::elections::heartbeat_replies::HeartbeatReplies;
 use crate::elections::leadership::{Leadership, publish_leadership};
-use crate::elections::read_index::ReadRounds;
 use crate::elections::vote_guard::VoteGuardError;
 use crate::elections::{Elections, SharedMachine};
 use crate::group_config::GroupConfig;
@@ -38,6 +37,8 @@ use crate::raft::{Raft, until_ended};
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::repair::scrub::{Scrub, ScrubStats};
 use crate::replication::network::PeerNetwork;
+use crate::replication::read_index::ReadIndex;
+use crate::replication::read_rounds::ReadRounds;
 use crate::server::capture::BackupSupport;
 use crate::server::rpc_handlers::GroupService;
 use crate::snapshot_schedule::Scheduled;
@@ -191,7 +192,13 @@ impl Group {
         tasks.spawn(leader.send_heartbeats(leadership.clone(), of_node));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
         let read_rounds = ReadRounds::default();
-        tasks.spawn(read_rounds.clone().run(raft.clone()));
+        let read_index = ReadIndex::new(
+            raft.clone(),
+            peers.clone(),
+            config.group,
+            membership.clone(),
+        );
+        tasks.spawn(read_rounds.clone().run(read_index));
         tasks.spawn(Discovery::new(world, &config, peers, &elections).run());
         let scrub = Scrub {
             raft: raft.clone(),

@@ -43,7 +43,34 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.sqs("PurgeQueue", QUEUE, json!({}))?;
         delivery(&mut operator).context("delivery")
     });
-    Ok(operator.violations(result))
+    let mut violations = operator.violations(result);
+    drop(operator);
+    let mut operator = Operator::in_three_zones(seed, 1, 0)?;
+    let pause = Duration::from_millis(random.draw(|rng| rng.random_range(10..30)));
+    let result = overlapping_reads(&mut operator, rule, pause).context("overlapping reads");
+    violations.extend(operator.violations(result));
+    Ok(violations)
+}
+
+/// A read at the leader waits neither for the rounds of earlier reads, nor for a regular heartbeat.
+fn overlapping_reads(
+    operator: &mut Operator,
+    rule: LinkRule,
+    pause: Duration,
+) -> anyhow::Result<()> {
+    operator.sqs("CreateQueue", QUEUE, json!({}))?;
+    for host in operator.cluster.indexes() {
+        operator.set_links(&[host], rule);
+    }
+    let leader = operator.cluster.leader().context("there is no leader")?;
+    let read = || sqs("ListQueueTags", QUEUE, json!({}));
+    (0..5).try_for_each(|_| {
+        let _earlier = operator.begin(leader, read());
+        operator.pass(pause)?;
+        let began = operator.now();
+        operator.ask(leader, read())??;
+        within_one_commit(operator, began)
+    })
 }
 
 /// The last of three sends goes to the partition that its node leads, and does not wait for the other two.

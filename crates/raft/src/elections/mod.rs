@@ -6,7 +6,7 @@
 //!
 //! These decisions are in `machine`. `campaign`, `heartbeats` and `vote_requests` perform its actions. All times are in
 //! [`timing`]. No vote is requested or given during a leader's *lease*, a fixed time after its last message, unless that
-//! leader transfers its leadership or its process has ended. `read_index` confirms that a node still leads.
+//! leader transfers its leadership or its process has ended.
 
 mod campaign;
 pub(crate) mod data_status;
@@ -15,7 +15,6 @@ mod heartbeats;
 pub(crate) mod leadership;
 pub(crate) mod machine;
 pub(crate) mod node_heartbeats;
-pub(crate) mod read_index;
 pub(crate) mod vote_guard;
 mod vote_requests;
 

@@ -8,8 +8,8 @@ use super::rpc_handlers::GroupService;
 use crate::applied;
 use crate::elections::data_status::DataStatus;
 use crate::elections::machine::voter::Completeness;
-use crate::elections::read_index::confirm_leadership;
 use crate::raft::tracking;
+use crate::replication::read_index::confirm_leadership;
 
 /// How long a leader waits for a majority to confirm it. After that, it answers like any other node.
 const CONFIRMED_WITHIN: Duration = Duration::from_millis(500);

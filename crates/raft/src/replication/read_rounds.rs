@@ -1,46 +1,27 @@
-//! Confirms that a node still leads before it answers without a log entry: Raft's ReadIndex (Ongaro's dissertation,
-//! section 6.4).
+//! Lets reads share the rounds of heartbeats that [confirm a leader](super::read_index), as writes share a sync in a group
+//! commit.
 //!
-//! A deposed leader does not know the latest changes. So a majority must accept a heartbeat that was sent after the
-//! request had arrived. No lease takes the place of that round trip, because the clock that would end it stands still
-//! while a machine sleeps.
-//!
-//! Requests share rounds, as writes share a sync in a group commit. One round is in flight at a time, and a request only
-//! ever joins a round that has not begun.
+//! A request only ever joins a round that has not begun. That round begins when the one before has ended, so a busy leader
+//! makes few and large rounds. Between distant zones, that would cost up to a second round trip, so slow rounds overlap:
+//! if they take 80 ms, one begins every 10 ms.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::ServerState;
-use openraft::async_runtime::WatchReceiver;
-use openraft::raft::linearizable_read::LinearizerOption;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce};
-use tokio::time::{Instant, timeout_at};
-use zonemq_bug_injection::{Bug, is_injected};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::read_index::ReadIndex;
 use crate::coalescing::{Added, coalesce};
-use crate::raft::Raft;
-use crate::timing::{LEADER_LEASE, QUORUM_LEASE};
 
-/// Whether this node leads, has applied everything that was committed before this call, and a majority has accepted a
-/// request that it sent after this call. Waits up to `wait`. A single voter sends nothing.
-pub(crate) async fn confirm_leadership(raft: &Raft, wait: Duration) -> bool {
-    if raft.server_metrics().borrow_watched().state != ServerState::Leader {
-        return false;
-    }
-    if is_injected(Bug::LeadershipNotConfirmed) {
-        return true;
-    }
-    let max_age = if is_injected(Bug::ReadFromLease) {
-        LEADER_LEASE.get() * 3 / 4
-    } else {
-        Duration::ZERO
-    };
-    let max_age = (!is_injected(Bug::LateReplyConfirmsLeader)).then_some(max_age);
-    let option = LinearizerOption::new(max_age, true).with_wait_timeout(wait);
-    raft.ensure_linearizable(option).await.is_ok()
-}
+/// A round waits for the one before at most for this fraction of the time that the last round took,
+const OVERLAPS: u32 = 8;
+/// or for this time if that is longer.
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(2);
+const MAX_IN_FLIGHT: usize = 2 * OVERLAPS as usize;
 
 /// The rounds of heartbeats that the requests of one group share. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -62,8 +43,7 @@ struct Round {
 }
 
 impl ReadRounds {
-    /// Joins the next round, and returns its result. That round begins after `delay` at the latest, or else as soon as
-    /// the round in flight has ended.
+    /// Joins the next round, which is due after `delay` at the latest, and returns its result.
     pub(crate) async fn join(&self, delay: Duration) -> bool {
         let due = Instant::now() + delay;
         let is_confirmed = {
@@ -84,21 +64,41 @@ impl ReadRounds {
     }
 
     /// Runs the rounds of a group. Never returns.
-    pub(crate) async fn run(self, raft: Raft) {
-        self.run_with(|| confirm_leadership(&raft, QUORUM_LEASE.get()))
-            .await;
+    pub(crate) async fn run(self, read_index: ReadIndex) {
+        self.run_with(|| read_index.confirm()).await;
     }
 
     async fn run_with<F: Future<Output = bool>>(&self, confirm: impl Fn() -> F) {
+        let mut in_flight = FuturesUnordered::new();
+        let (mut began, mut took) = (Instant::now(), Duration::ZERO);
         loop {
-            self.until_due().await;
-            self.gather().await;
-            let round = self.0.next.lock().take();
-            if let Some(round) = round {
-                // Only this task sets the result, and only once.
-                let _ = round.is_confirmed.set(confirm().await);
+            let interval = (took / OVERLAPS).max(SHORTEST_INTERVAL);
+            let not_before = (!in_flight.is_empty()).then_some(began + interval);
+            tokio::select! {
+                biased;
+                Some(duration) = in_flight.next() => took = duration,
+                round = self.close_next(not_before), if in_flight.len() < MAX_IN_FLIGHT => {
+                    began = Instant::now();
+                    let confirmed = confirm();
+                    in_flight.push(async move {
+                        // Each round gets its result here, and only once.
+                        let _ = round.is_confirmed.set(confirmed.await);
+                        began.elapsed()
+                    });
+                }
             }
         }
+    }
+
+    /// Waits until the next round may begin, and closes it to further requests.
+    async fn close_next(&self, not_before: Option<Instant>) -> Round {
+        self.until_due().await;
+        if let Some(time) = not_before {
+            sleep_until(time).await;
+        }
+        self.gather().await;
+        let round = self.0.next.lock().take();
+        round.expect("a round is due, and only this task takes rounds")
     }
 
     async fn until_due(&self) {
@@ -137,13 +137,13 @@ mod tests {
     use super::*;
     use crate::timing::millis;
 
-    /// Runs requests, each with the time of its arrival and its delay, against rounds of 10 ms. Returns when the rounds
+    /// Runs requests, each with the time of its arrival and its delay, against rounds of 80 ms. Returns when the rounds
     /// began, and when the requests were answered. All times are milliseconds.
     async fn times_of(requests: &[(u64, u64)]) -> (Vec<u64>, Vec<u64>) {
         let (rounds, start, began) = (ReadRounds::default(), Instant::now(), Mutex::new(vec![]));
         let confirm = || async {
             began.lock().push(millis(start.elapsed()));
-            sleep(Duration::from_millis(10)).await;
+            sleep(Duration::from_millis(80)).await;
             true
         };
         let answers = requests.iter().map(async |&(arrival, delay)| {
@@ -159,14 +159,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn requests_share_the_next_round_and_never_the_one_in_flight() {
-        let times = times_of(&[(0, 0), (1, 0), (9, 0), (50, 0)]).await;
-        assert_eq!(times, (vec![0, 10, 50], vec![10, 20, 20, 60]));
+    async fn requests_share_the_next_round_and_never_one_in_flight() {
+        // After the first round, the next ones begin 10 ms apart.
+        let times = times_of(&[(0, 0), (100, 0), (101, 0), (109, 0), (150, 0)]).await;
+        assert_eq!(times.0, [0, 100, 110, 150]);
+        assert_eq!(times.1, [80, 180, 190, 190, 230]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn delayed_requests_share_a_round_and_delay_no_other_request() {
         let times = times_of(&[(0, 20), (15, 20), (100, 20), (105, 0)]).await;
-        assert_eq!(times, (vec![20, 105], vec![30, 30, 115, 115]));
+        assert_eq!(times, (vec![20, 105], vec![100, 100, 185, 185]));
     }
 }
