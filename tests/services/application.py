@@ -40,6 +40,16 @@ def resource(kind, **properties):
     return {"Type": f"AWS::{kind}", "Properties": properties}
 
 
+def table(kind="Table", key="id", **properties):
+    return resource(
+        f"DynamoDB::{kind}",
+        BillingMode="PAY_PER_REQUEST",
+        AttributeDefinitions=[{"AttributeName": key, "AttributeType": "S"}],
+        KeySchema=[{"AttributeName": key, "KeyType": "HASH"}],
+        **properties,
+    )
+
+
 def arn_of(logical_id):
     return {"Fn::GetAtt": [logical_id, "Arn"]}
 

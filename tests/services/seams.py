@@ -1,8 +1,9 @@
 """Lists where the bridge and MiniStack touch. It runs with MiniStack's Python.
 
 First come the uses of the modules `sqs` and `sns` in all of MiniStack's syntax trees. Each must be
-a name of a stand-in, or be in a function that never runs. Then come the private names of MiniStack
-that the bridge has, with their signatures.
+a name of a stand-in, or be in a function that never runs. A use of a name that stays MiniStack's
+own does not reach zonemq, so check that it needs no queue or topic. Then come the private names of
+MiniStack that the bridge has, with their signatures.
 """
 
 import ast
@@ -24,6 +25,9 @@ from outbox import Outbox  # noqa: E402
 # The functions of each file that the bridge replaces, with those that only they call.
 NEVER_RUN = {
     "app.py": "_handle_sqs_messages_request",
+    # These two reach the modules only if MiniStack checks permissions, which is off.
+    "core/iam_actions.py": "request_field_context",
+    "services/eventbridge.py": "_foreign_queue_allows_role",
     "services/cloudformation/provisioners.py": r"_sqs_\w+|_sns_\w+",
     "services/lambda_svc.py": "_poll_sqs|_run_sqs_batch|_route_async_failure",
     "services/sns.py": "_deliver_to_sqs",
@@ -33,15 +37,14 @@ NEVER_RUN = {
 
 
 def aliases_in(nodes):
-    """The names that these nodes bind to one of the two modules."""
+    """The names that these nodes bind to one of the two modules, or to a name in it."""
     for node in nodes:
         if isinstance(node, ast.Import | ast.ImportFrom):
             package = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for it in node.names:
                 path = package + it.name
                 if found := re.fullmatch(r"(?:ministack\.services\.|None\.)(sqs|sns)(\..+)?", path):
-                    assert not found[2], f"{path} is imported by itself"
-                    yield it.asname or it.name, found[1]
+                    yield it.asname or it.name, found[1] + (found[2] or "")
         elif isinstance(node, ast.Assign) and (
             found := re.fullmatch(r"_get_module\('(sqs|sns)'\)", ast.unparse(node.value))
         ):
@@ -61,7 +64,8 @@ def uses_in(tree):
         names |= {id(it.args[0]): ast.unparse(it.args[1]).strip("'") for it in checks}
         for it in nodes:
             if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Load) and it.id in aliases:
-                yield getattr(top, "name", "-"), aliases[it.id], names.get(id(it), "*")
+                module, _, imported = aliases[it.id].partition(".")
+                yield getattr(top, "name", "-"), module, imported or names.get(id(it), "*")
 
 
 def main():
@@ -76,8 +80,10 @@ def main():
         for function, module, name in uses_in(tree):
             if re.fullmatch(NEVER_RUN.get(file, ""), function):
                 verdict = "never runs"
-            elif name in offered[module] or name in stand_ins.KEPT[module]:
+            elif name in offered[module]:
                 verdict = "served"
+            elif name in stand_ins.KEPT[module]:
+                verdict = "MiniStack's own"
             else:
                 verdict = "MISSED"
             uses.add(f"{file} {function}: {module}.{name}, {verdict}")

@@ -164,8 +164,13 @@ def test_a_pipe_sends_the_changes_of_a_table_that_match_its_filter(app):
     assert [it["eventName"] for it in app.events_in("work.fifo")] == ["REMOVE"]
 
 
-def test_a_rest_api_sends_its_request_to_a_queue(app):
-    app.queue("work")
+@pytest.mark.parametrize("service", ["sqs", "sns"])
+def test_a_rest_api_sends_its_request_to_a_queue_or_topic(app, service):
+    topic = app.topic_for("work")
+    path, form = {
+        "sqs": (f"{app.account}/work", "Action=SendMessage&DelaySeconds=0&MessageBody"),
+        "sns": ("/", f"Action=Publish&TopicArn={topic}&Message"),
+    }[service]
     api = app.apigateway.create_rest_api(name="shop")
     method = {"restApiId": api["id"], "resourceId": api["rootResourceId"], "httpMethod": "POST"}
     app.apigateway.put_method(**method, authorizationType="NONE")
@@ -173,10 +178,8 @@ def test_a_rest_api_sends_its_request_to_a_queue(app):
         **method,
         type="AWS",
         integrationHttpMethod="POST",
-        uri=f"arn:aws:apigateway:us-east-1:sqs:path/{app.account}/work",
-        requestTemplates={
-            "application/json": "Action=SendMessage&DelaySeconds=0&MessageBody=$input.body"
-        },
+        uri=f"arn:aws:apigateway:us-east-1:{service}:path/{path}",
+        requestTemplates={"application/json": f"{form}=$input.body"},
     )
     app.apigateway.put_integration_response(**method, statusCode="200")
     app.apigateway.create_deployment(restApiId=api["id"], stageName="live")

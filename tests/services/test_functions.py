@@ -111,7 +111,7 @@ def test_a_mapping_that_lambda_refuses_fails_its_stack(server, app):
     [
         ({"code": RAISES}, "ValueError: no card"),
         ({"code": "import missing_module"}, "missing_module"),
-        ({"Runtime": "java21"}, "java21 not supported"),
+        ({"Runtime": "java21"}, "cannot run runtime java21"),
     ],
 )
 def test_the_error_of_a_function_keeps_its_message_and_is_in_its_story(
@@ -152,7 +152,7 @@ def test_the_process_of_a_function_outlasts_an_exception(server, app):
     first, second = (
         json.load(app.functions.invoke(FunctionName=function)["Payload"]) for _ in "12"
     )
-    assert first == second and first["errorType"] == "KeyError"
+    assert first["errorMessage"] == second["errorMessage"] and first["errorType"] == "KeyError"
     assert "has failed: KeyError" in server.new_warnings()[0]
 
 

@@ -210,3 +210,15 @@ def test_a_function_behind_a_stream_gets_each_change_after_a_restart(cluster):
     app = cluster.restart()
     app.dynamodb.put_item(TableName="usage", Item={"id": {"S": "after"}})
     assert [it["dynamodb"]["Keys"]["id"]["S"] for it in app.events_in("seen")] == ["after"]
+
+
+def test_data_that_looks_like_a_marker_of_the_saved_state_stays_data(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.table("usage")
+    item = {"id": {"S": "17"}, "__bytes__": {"B": b"\xff"}, "__scoped__": {"BOOL": True}}
+    app.dynamodb.put_item(TableName="usage", Item=item)
+    variables = {"Variables": {"__bytes__": "dGV4dA=="}}
+    app.function("reader", Environment=variables)
+    app = cluster.restart()
+    assert app.dynamodb.scan(TableName="usage")["Items"] == [item]
+    assert app.functions.list_functions()["Functions"][0]["Environment"] == variables

@@ -69,6 +69,14 @@ def test_a_function_does_not_see_the_secret(app):
     assert "user-agent" in seen and "x-zonemq" not in seen
 
 
+def test_a_function_finds_neither_the_files_of_the_user_nor_the_metadata_service(server, app):
+    app.function("echo", "import os\ndef handler(event, context): return dict(os.environ)")
+    seen = json.load(app.functions.invoke(FunctionName="echo")["Payload"])
+    for name in ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"):
+        assert seen[name].startswith(server.data)
+    assert (seen["AWS_ENDPOINT_URL"], seen["AWS_EC2_METADATA_DISABLED"]) == (app.endpoint, "true")
+
+
 def test_an_upload_of_200_mb_is_passed_on(app):
     app.bucket("photos", app.queue("work"))
     app.s3.put_object(Bucket="photos", Key="film", Body=bytes(200_000_000))

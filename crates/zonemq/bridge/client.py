@@ -18,6 +18,7 @@ PATIENCE_SECONDS = 60
 # All other calls of MiniStack wait while its event loop does.
 PATIENCE_IN_LOOP_SECONDS = 2
 RETRY_SECONDS = 0.2
+FORM = {"content-type": "application/x-www-form-urlencoded"}
 THROTTLED = ("RequestThrottled", "Throttling")
 
 Json = dict[str, Any]
@@ -127,6 +128,17 @@ class Zonemq:
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(RETRY_SECONDS)
+
+    def post_form(self, service: str, form: bytes) -> tuple[int, Json, bytes]:
+        """Passes on a call of the Query protocol. Its signature names the scope."""
+        from botocore import auth, awsrequest, credentials, httpsession  # noqa: PLC0415
+
+        url, (account, region) = self.regional or self.nodes[self._node], Scope.current()
+        request = awsrequest.AWSRequest("POST", url, FORM | {"user-agent": AGENT_OF_MESSAGES}, form)
+        key = credentials.Credentials(*self.key_of(account))
+        auth.SigV4Auth(key, service, region).add_auth(request)
+        response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
+        return response.status_code, {}, response.content
 
     def pages(self, service: str, operation: str, member: str, **parameters: Any) -> Iterator[Any]:
         """The items of all pages of a list."""

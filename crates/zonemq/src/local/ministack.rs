@@ -27,7 +27,7 @@ use crate::http;
 use crate::options::other_services::RUN_CODE;
 
 /// The only version with which the bridge works. `packaging/localstack/ministack.txt` pins it too.
-const VERSION: &str = "1.5.33";
+const VERSION: &str = "1.6.4";
 /// The variables that Python and the runtimes of functions need. `MiniStack` reads many others as its settings.
 const KEPT_VARIABLES: [&str; 8] = [
     "HOME",
@@ -71,6 +71,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "stacks.py",
     "stand_ins.py",
     "state.py",
+    "state_file.py",
     "tasks.py",
     "views.py"
 ];

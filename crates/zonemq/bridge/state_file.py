@@ -1,0 +1,56 @@
+"""The format of the file with MiniStack's state. It is stored data: each earlier one must load.
+
+JSON has no bytes and no tuples, so MiniStack writes such values as objects with a marker. An item
+of a table can look the same, so each of these objects is wrapped into one with the key `ENCODED`.
+"""
+
+import json
+import pathlib
+import shutil
+from typing import Any
+
+from ministack.core import persistence
+
+from client import Json
+
+ENCODED = "\0zonemq:encoded"
+# The version of MiniStack in release 0.7.0, whose files have no wrappers.
+FIRST_VERSION = "1.5.33"
+MARKERS = ("__account_region_scoped__", "__bytes__", "__scoped__")
+
+
+def encode(services: Json, version: str) -> bytes:
+    saved = {"ministack": version, "services": services}
+    return json.dumps(saved, default=lambda it: {ENCODED: persistence._json_default(it)}).encode()
+
+
+def read(file: pathlib.Path, version: str) -> Json:
+    """The state of each service. The file of an earlier version is also kept as a copy."""
+    saved = json.loads(text := file.read_bytes(), object_hook=unwrapped)
+    found, services = saved["ministack"], dict(saved["services"])
+    if [int(it) for it in found.split(".")] > [int(it) for it in version.split(".")]:
+        raise ValueError(f"it is from MiniStack {found}, which is newer")
+    if found != version:
+        shutil.copy(file, file.with_name(f"state-{found}.json"))
+    if found == FIRST_VERSION:
+        services = json.loads(text, object_hook=unless_item)["services"]
+        if scheduler := services.get("scheduler"):
+            move_times_of_schedules(scheduler)
+    return services
+
+
+def unwrapped(value: Json) -> Any:
+    return persistence._json_object_hook(value[ENCODED]) if ENCODED in value else value
+
+
+def unless_item(value: Json) -> Any:
+    """The value of an attribute is an object, and that of a marker never is."""
+    is_item = any(isinstance(value.get(it), dict) for it in MARKERS)
+    return value if is_item else persistence._json_object_hook(value)
+
+
+def move_times_of_schedules(scheduler: Json) -> None:
+    """The first version has in each schedule when it last fired. Without that, it fires again."""
+    schedules = scheduler["schedules"]._data
+    scheduler["last_fired"] = times = type(scheduler["schedules"])()
+    times._data = {key: it.pop("_fired") for key, it in schedules.items() if "_fired" in it}

@@ -1,0 +1,100 @@
+"""Lets a release deploy a stack, and packs its data folder for test_earlier_state.py.
+
+    ZONEMQ_BIN=PROGRAM python tests/services/earlier_state.py 0.7.0
+
+The MiniStack of that release must be in `PATH`.
+"""
+
+import datetime
+import json
+import pathlib
+import sys
+import tarfile
+import tempfile
+
+from application import FORWARD, WITH_MINISTACK, Cluster, arn_of, resource, table
+
+ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "earlier-data"
+ROLE = "arn:aws:iam::000000000000:role/any"
+# An attribute with the name of a marker in the file of the state.
+ITEM = {"id": {"S": "old"}, "__bytes__": {"S": "text"}}
+# They are written anew at each start, or contain paths of the machine.
+LOGS = ("/functions.log", "/ministack.log", "/node.log", "/router.log")
+LEFT_OUT = (*LOGS, ".lock", ".pid", "/bridge", "/tmp")
+
+
+def only(pattern):
+    return {"FilterCriteria": {"Filters": [{"Pattern": json.dumps(pattern)}]}}
+
+
+def shop(**changed):
+    """The resources named `Loose` have patterns that release 0.7.0 accepted, and AWS refuses."""
+    stream, start = {"Fn::GetAtt": ["Orders", "StreamArn"]}, {"StartingPosition": "TRIM_HORIZON"}
+    runtime = {"Runtime": "python3.13", "Handler": "index.handler", "Role": ROLE, "Timeout": 30}
+    uploads = [{"Event": "s3:ObjectCreated:*", "Function": arn_of("Reader")}]
+
+    def mapping(function, source, pattern, **others):
+        ends = {"FunctionName": {"Ref": function}, "EventSourceArn": source}
+        return resource("Lambda::EventSourceMapping", **ends, **only(pattern), **others)
+
+    def pipe(pattern):
+        given = only(pattern) | {"DynamoDBStreamParameters": start}
+        ends = {"Source": stream, "Target": arn_of("Piped")}
+        return resource("Pipes::Pipe", RoleArn=ROLE, SourceParameters=given, **ends)
+
+    resources = {
+        "Seen": resource("SQS::Queue", QueueName="seen"),
+        "Work": resource("SQS::Queue", QueueName="work"),
+        "Loose": resource("SQS::Queue", QueueName="loose"),
+        "Piped": resource("SQS::Queue", QueueName="piped", FifoQueue=False),
+        "Orders": table(StreamSpecification={"StreamViewType": "NEW_IMAGE"}),
+        "Reader": resource("Lambda::Function", Code={"ZipFile": FORWARD}, **runtime),
+        "Other": resource("Lambda::Function", Code={"ZipFile": FORWARD}, **runtime),
+        "Photos": resource(
+            "S3::Bucket",
+            BucketName="photos",
+            NotificationConfiguration={"LambdaConfigurations": uploads},
+        ),
+        "News": resource(
+            "SNS::Topic", Subscription=[{"Protocol": "lambda", "Endpoint": arn_of("Reader")}]
+        ),
+        "OfQueue": mapping("Reader", arn_of("Work"), {"body": {"kind": ["paid"]}}),
+        "OfStream": mapping("Reader", stream, {"eventName": ["INSERT"]}, **start),
+        "Pipe": pipe({"eventName": ["INSERT"]}),
+        "LooseOfQueue": mapping("Other", arn_of("Loose"), {"body": {"kind": "paid"}}),
+        "LooseOfStream": mapping("Other", stream, {"eventName": "REMOVE"}, **start),
+        "LoosePipe": pipe({"eventName": "REMOVE"}),
+    }
+    for name, properties in changed.items():
+        resources[name]["Properties"] = properties(resources[name]["Properties"])
+    return resources
+
+
+def use(app):
+    app.deploy(shop())
+    soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
+    app.scheduler.create_schedule(
+        Name="once",
+        ScheduleExpression=f"at({soon:%Y-%m-%dT%H:%M:%S})",
+        FlexibleTimeWindow={"Mode": "OFF"},
+        Target={"Arn": app.queue("due"), "RoleArn": ROLE, "Input": "17"},
+    )
+    (orders,) = app.dynamodb.list_tables()["TableNames"]
+    app.dynamodb.put_item(TableName=orders, Item=ITEM)
+    app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"picture")
+    for queue, count in {"due": 1, "piped": 1, "seen": 2}.items():
+        assert len(app.events_in(queue, count)) == count
+
+
+def anonymous(member):
+    if not member.name.endswith(LEFT_OUT):
+        return member.replace(uid=0, gid=0, uname="", gname="", mtime=0, deep=False)
+    return None
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        with Cluster(pathlib.Path(folder)) as cluster:
+            use(cluster.up(*WITH_MINISTACK, "--zones=a"))
+        with tarfile.open(ARCHIVES / f"ministack-{sys.argv[1]}.tar.gz", "w:gz") as archive:
+            archive.add(cluster.data, "data", filter=anonymous)

@@ -1,0 +1,59 @@
+"""The state of MiniStack that an earlier release has saved opens whole, and its stack works."""
+
+import datetime
+import tarfile
+
+import pytest
+from earlier_state import ARCHIVES, ITEM, ROLE, shop
+
+
+@pytest.fixture(params=sorted(ARCHIVES.glob("ministack-*.tar.gz")), ids=lambda it: it.name)
+def app(cluster, request):
+    with tarfile.open(request.param) as archive:
+        archive.extractall(cluster.data.parent, filter="tar")
+    return cluster.up()
+
+
+def table_of(app):
+    (name,) = app.dynamodb.list_tables()["TableNames"]
+    return name
+
+
+def use(app, text):
+    """Sends the text along each way of the stack."""
+    app.dynamodb.put_item(TableName=table_of(app), Item={"id": {"S": text}})
+    app.s3.put_object(Bucket="photos", Key=text, Body=b"")
+    app.sns.publish(**app.sns.list_topics()["Topics"][0], Message=text)
+    app.sqs.send_message(QueueUrl=app.url("work"), MessageBody=f'{{"kind":"paid","{text}":1}}')
+    events = app.events_in("seen", 4) + app.events_in("piped")
+    assert [text in str(it) for it in events] == [True] * 5
+
+
+def test_its_stack_works_is_updated_and_is_destroyed(cluster, app):
+    assert app.dynamodb.scan(TableName=table_of(app))["Items"] == [ITEM]
+    assert app.s3.get_object(Bucket="photos", Key="shoes.jpg")["Body"].read() == b"picture"
+    use(app, "first")
+    tagged = {"Tags": [{"Key": "team", "Value": "shop"}]}
+    changed = dict.fromkeys(("Orders", "Photos", "Reader", "Work"), lambda it: it | tagged)
+    app.deploy(shop(Pipe=lambda it: it | {"Description": "orders"}, **changed), "update")
+    app = cluster.restart()
+    assert ITEM in app.dynamodb.scan(TableName=table_of(app))["Items"]
+    use(app, "second")
+    for key in app.keys_of("photos"):
+        app.s3.delete_object(Bucket="photos", Key=key)
+    app.destroy()
+    assert app.names() == ["due"] and app.dynamodb.list_tables()["TableNames"] == []
+    assert app.s3.list_buckets()["Buckets"] == app.functions.list_functions()["Functions"] == []
+
+
+def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
+    # The finished schedule would fire before this one.
+    soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
+    app.scheduler.create_schedule(
+        Name="later",
+        ScheduleExpression=f"at({soon:%Y-%m-%dT%H:%M:%S})",
+        FlexibleTimeWindow={"Mode": "OFF"},
+        Target={"Arn": app.queue("due"), "RoleArn": ROLE, "Input": "18"},
+    )
+    assert app.events_in("due") == [18]
+    assert len(list(cluster.data.glob("ministack/state/state-*.json"))) == 1
