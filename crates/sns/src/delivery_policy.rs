@@ -23,6 +23,8 @@ pub struct DeliveryPolicy {
     at_least: u32,
     at_most: u32,
     retries: u32,
+    /// Whether further retries follow, each after the longest delay.
+    is_endless: bool,
     shortest: Duration,
     longest: Duration,
     backoff: Backoff,
@@ -77,6 +79,7 @@ impl Default for DeliveryPolicy {
             at_least: 0,
             at_most: 0,
             retries: 3,
+            is_endless: false,
             shortest: Duration::from_secs(20),
             longest: Duration::from_secs(20),
             backoff: Backoff::Linear,
@@ -87,11 +90,12 @@ impl Default for DeliveryPolicy {
 }
 
 impl DeliveryPolicy {
-    /// The policy for a Lambda function, which subscribers cannot choose: delays that grow to 20 seconds, for an hour.
+    /// The policy for a Lambda function, which subscribers cannot choose: delays that grow to 20 seconds, until the
+    /// retention of the message ends. A delivery fails only while the server of the functions is away.
     pub fn of_function() -> DeliveryPolicy {
         DeliveryPolicy {
-            at_most: 180,
-            retries: 190,
+            retries: 10,
+            is_endless: true,
             shortest: Duration::from_secs(1),
             backoff: Backoff::Exponential,
             ..DeliveryPolicy::default()
@@ -149,6 +153,11 @@ impl DeliveryPolicy {
         }
     }
 
+    /// Whether a message is never given up for its age.
+    pub fn is_endless(&self) -> bool {
+        self.is_endless
+    }
+
     /// How many messages may be sent at once.
     pub fn most_at_once(&self) -> usize {
         let rate = self.rate.map(|rate| usize::try_from(rate.get()));
@@ -165,6 +174,9 @@ impl DeliveryPolicy {
     /// The delay after this many attempts, including the first one. Returns nothing after the last attempt, or if all
     /// attempts together would take longer than an hour.
     pub fn delay_after(&self, tries: u32) -> Option<Duration> {
+        if self.is_endless && tries > self.retries {
+            return Some(self.longest);
+        }
         let retry = tries.checked_sub(1).filter(|retry| *retry < self.retries)?;
         let so_far: Duration = (0..=retry).map(|retry| self.delay_before(retry)).sum();
         (so_far <= LONGEST).then(|| self.delay_before(retry))
@@ -289,5 +301,12 @@ mod tests {
             DeliveryPolicy::of(Some("{"), Some("7")),
             DeliveryPolicy::default()
         );
+    }
+
+    #[test]
+    fn delivery_to_a_function_is_never_given_up() {
+        let delay = |tries| DeliveryPolicy::of_function().delay_after(tries);
+        let seconds = [1, 10, 11, 200, u32::MAX].map(|it| delay(it).map(|it| it.as_secs()));
+        assert_eq!(seconds, [1, 20, 20, 20, 20].map(Some));
     }
 }

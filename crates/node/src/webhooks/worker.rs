@@ -383,8 +383,7 @@ impl Worker {
                     .topic_counts
                     .note_failed_call(&self.topic, self.subscription, why);
                 let tries = received.message.receive_count;
-                let is_overdue =
-                    self.failures.lock().overdue_until() >= Some(received.message.sent_at);
+                let is_overdue = self.overdue_until(policy) >= Some(received.message.sent_at);
                 let delay = policy.delay_after(tries).filter(|_| !is_overdue);
                 if let Some(delay) = delay.filter(|_| kind != RefusalKind::Permanent) {
                     let seconds = u32::try_from(delay.as_secs()).unwrap_or(u32::MAX);

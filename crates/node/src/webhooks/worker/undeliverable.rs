@@ -9,10 +9,11 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::{
     Content, ContentLocation, MessageAttributes, NewMessage, ReceivedMessage,
 };
+use zonemq_queue::time::Millis;
 use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 
-use super::{DeliverySettings, RESPONSE_TIMEOUT, Worker};
+use super::{DeliveryPolicy, DeliverySettings, RESPONSE_TIMEOUT, Worker};
 use crate::routing::router::Unavailable;
 
 /// Overdue messages are given up in steps. A step ends at this many messages, or once their content has `STEP_BYTES`.
@@ -46,10 +47,16 @@ impl Worker {
         while began.elapsed() < RESPONSE_TIMEOUT && self.give_up_next().await == Some(true) {}
     }
 
+    /// Messages that were sent up to this time get no further attempt.
+    pub(super) fn overdue_until(&self, policy: &DeliveryPolicy) -> Option<Millis> {
+        let until = self.failures.lock().overdue_until();
+        until.filter(|_| !policy.is_endless())
+    }
+
     /// Gives up one step of overdue messages. Returns whether all of them were deleted, or `None` if none was.
     async fn give_up_next(&self) -> Option<bool> {
-        let until = self.failures.lock().overdue_until()?;
         let settings = self.settings()?;
+        let until = self.overdue_until(&settings.policy)?;
         let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
         let overdue =
             (self.service.group).read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
