@@ -50,6 +50,10 @@ def table(kind="Table", key="id", **properties):
     )
 
 
+def filtered(*patterns):
+    return {"FilterCriteria": {"Filters": [{"Pattern": json.dumps(it)} for it in patterns]}}
+
+
 def arn_of(logical_id):
     return {"Fn::GetAtt": [logical_id, "Arn"]}
 
@@ -121,6 +125,7 @@ class Cluster:
 
     def __init__(self, folder):
         self.data = folder / "data"
+        self.state = self.data / "ministack/state/state.json"
 
     def __enter__(self):
         return self
@@ -150,6 +155,9 @@ class Cluster:
     def restart(self, *options):
         assert self.run("down")[0] == 0 and not processes_in(self.data)
         return self.up(*options)
+
+    def until_saved(self, text):
+        eventually(lambda: self.state.exists() and text in self.state.read_text())
 
     def crash(self):
         """Kills all processes."""
@@ -187,10 +195,10 @@ class Application:
         return topic
 
     def bucket(self, name, target):
-        """Creates a bucket that tells a queue or topic of new objects."""
+        """Creates a bucket that tells a queue, topic or function of new objects."""
         place = {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
         self.s3.create_bucket(Bucket=name, **({} if self.region == "us-east-1" else place))
-        kind = "Queue" if ":sqs:" in target else "Topic"
+        kind = {"sqs": "Queue", "sns": "Topic", "lambda": "LambdaFunction"}[target.split(":")[2]]
         rule = {f"{kind}Arn": target, "Events": ["s3:ObjectCreated:*"]}
         self.s3.put_bucket_notification_configuration(
             Bucket=name, NotificationConfiguration={f"{kind}Configurations": [rule]}
@@ -209,13 +217,16 @@ class Application:
             FunctionName=name, Role=self.role, Code={"ZipFile": packed.getvalue()}, **settings
         )["FunctionArn"]
 
-    def table(self, name):
-        self.dynamodb.create_table(
+    def table(self, name, *, has_stream=False):
+        """Creates a table, and returns the ARN of its stream."""
+        stream = {"StreamSpecification": {"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"}}
+        return self.dynamodb.create_table(
             TableName=name,
             BillingMode="PAY_PER_REQUEST",
             KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
             AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}],
-        )
+            **(stream if has_stream else {}),
+        )["TableDescription"].get("LatestStreamArn")
 
     def keys_of(self, bucket):
         pages = self.s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
@@ -225,14 +236,14 @@ class Application:
         """Returns the outputs."""
         self._change(resources, verb, stack, others)
         described = self.at_rest(stack)
-        assert described["StackStatus"] == f"{verb.upper()}_COMPLETE", self._reasons(stack)
+        assert described["StackStatus"] == f"{verb.upper()}_COMPLETE", self.reasons(stack)
         return {it["OutputKey"]: it["OutputValue"] for it in described.get("Outputs", [])}
 
     def fails_to_deploy(self, resources, verb="create", stack="shop"):
         """Returns the reasons in the events of a stack that was rolled back."""
         self._change(resources, verb, stack, {})
         assert self.at_rest(stack)["StackStatus"].endswith("ROLLBACK_COMPLETE")
-        return self._reasons(stack)
+        return self.reasons(stack)
 
     def destroy(self, stack="shop"):
         self.cloudformation.delete_stack(StackName=stack)
@@ -251,7 +262,7 @@ class Application:
         change = getattr(self.cloudformation, f"{verb}_stack")
         change(StackName=stack, TemplateBody=template)
 
-    def _reasons(self, stack):
+    def reasons(self, stack):
         events = self.cloudformation.describe_stack_events(StackName=stack)["StackEvents"]
         failed = (it for it in events if it["ResourceStatus"].endswith("FAILED"))
         return " ".join(it["ResourceStatusReason"] for it in failed)
@@ -265,6 +276,19 @@ class Application:
     def is_empty(self, queue):
         counts = self.attributes(queue)
         return {counts[f"ApproximateNumberOfMessages{it}"] for it in ("", "NotVisible")} == {"0"}
+
+    def in_flight(self, queue):
+        return int(self.attributes(queue)["ApproximateNumberOfMessagesNotVisible"])
+
+    def send(self, queue, *bodies):
+        """Returns the ids."""
+        url = self.url(queue)
+        return [self.sqs.send_message(QueueUrl=url, MessageBody=it)["MessageId"] for it in bodies]
+
+    def story(self, message):
+        """What `zonemq trace` prints."""
+        words = [PROGRAM, "trace", message, "--endpoint", self.endpoint]
+        return subprocess.run(words, check=False, capture_output=True, text=True).stdout
 
     def attributes(self, queue):
         found = self.sqs.get_queue_attributes(QueueUrl=self.url(queue), AttributeNames=["All"])

@@ -6,13 +6,12 @@ The MiniStack of that release must be in `PATH`.
 """
 
 import datetime
-import json
 import pathlib
 import sys
 import tarfile
 import tempfile
 
-from application import FORWARD, WITH_MINISTACK, Cluster, arn_of, resource, table
+from application import FORWARD, WITH_MINISTACK, Cluster, arn_of, filtered, resource, table
 
 ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "earlier-data"
 ROLE = "arn:aws:iam::000000000000:role/any"
@@ -23,10 +22,6 @@ LOGS = ("/functions.log", "/ministack.log", "/node.log", "/router.log")
 LEFT_OUT = (*LOGS, ".lock", ".pid", "/bridge", "/tmp")
 
 
-def only(pattern):
-    return {"FilterCriteria": {"Filters": [{"Pattern": json.dumps(pattern)}]}}
-
-
 def shop(**changed):
     """The resources named `Loose` have patterns that release 0.7.0 accepted, and AWS refuses."""
     stream, start = {"Fn::GetAtt": ["Orders", "StreamArn"]}, {"StartingPosition": "TRIM_HORIZON"}
@@ -35,10 +30,10 @@ def shop(**changed):
 
     def mapping(function, source, pattern, **others):
         ends = {"FunctionName": {"Ref": function}, "EventSourceArn": source}
-        return resource("Lambda::EventSourceMapping", **ends, **only(pattern), **others)
+        return resource("Lambda::EventSourceMapping", **ends, **filtered(pattern), **others)
 
     def pipe(pattern):
-        given = only(pattern) | {"DynamoDBStreamParameters": start}
+        given = filtered(pattern) | {"DynamoDBStreamParameters": start}
         ends = {"Source": stream, "Target": arn_of("Piped")}
         return resource("Pipes::Pipe", RoleArn=ROLE, SourceParameters=given, **ends)
 

@@ -69,7 +69,7 @@ def uses_in(tree):
 
 
 def main():
-    zonemq = Zonemq({"regional": None, "nodes": [], "key": None})
+    zonemq = Zonemq({"regional": None, "nodes": []})
     outbox = Outbox(zonemq, None)
     offered = {"sqs": stand_ins.of_sqs(zonemq, outbox), "sns": stand_ins.of_sns(zonemq, outbox)}
     sources = "".join(it.read_text() for it in BRIDGE.glob("*.py"))

@@ -2,6 +2,7 @@
 
 import pytest
 from application import eventually, resource
+from botocore.exceptions import ClientError
 
 DEPTH = {
     "Namespace": "AWS/SQS",
@@ -10,6 +11,7 @@ DEPTH = {
 }
 ABOVE_ZERO = {"EvaluationPeriods": 1, "Threshold": 0, "ComparisonOperator": "GreaterThanThreshold"}
 QUERY = {"Id": "depth", "MetricStat": {"Metric": DEPTH, "Period": 300, "Stat": "Maximum"}}
+TWICE = {"Id": "twice", "Expression": "2 * depth"}
 
 
 def states(app):
@@ -40,6 +42,17 @@ def test_an_alarm_of_a_stack_can_name_its_metric_in_a_query(app):
     eventually(lambda: states(app) == ["ALARM"])
 
 
+def test_an_alarm_of_an_sdk_can_name_its_metric_in_a_query_but_has_no_math(app):
+    app.queue("failed")
+    app.send("failed", "17")
+    alarm = {"AlarmName": "failed", "AlarmActions": [app.topic_for("work")], **ABOVE_ZERO}
+    with pytest.raises(ClientError, match="metric math"):
+        app.cloudwatch.put_metric_alarm(Metrics=[QUERY, TWICE], **alarm)
+    app.cloudwatch.put_metric_alarm(Metrics=[QUERY], **alarm)
+    (notification,) = app.events_in("work")
+    assert notification["Trigger"]["Dimensions"] == [{"name": "QueueName", "value": "failed"}]
+
+
 def test_missing_data_is_treated_as_each_alarm_says(app):
     for treatment in ("breaching", "missing", "notBreaching"):
         app.cloudwatch.put_metric_alarm(
@@ -56,7 +69,7 @@ def test_missing_data_is_treated_as_each_alarm_says(app):
 @pytest.mark.parametrize(
     ("metric", "reason"),
     [
-        ({"Metrics": [QUERY, {"Id": "twice", "Expression": "2 * depth"}]}, "metric math"),
+        ({"Metrics": [QUERY, TWICE]}, "metric math"),
         (
             DEPTH | {"MetricName": "SentMessageSize", "Period": 60, "Statistic": "Sum"},
             "SentMessageSize",

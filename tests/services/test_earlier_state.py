@@ -1,16 +1,26 @@
 """The state of MiniStack that an earlier release has saved opens whole, and its stack works."""
 
 import datetime
+import json
+import shutil
 import tarfile
 
 import pytest
+from application import filtered
 from earlier_state import ARCHIVES, ITEM, ROLE, shop
 
 
 @pytest.fixture(params=sorted(ARCHIVES.glob("ministack-*.tar.gz")), ids=lambda it: it.name)
 def app(cluster, request):
+    # The recorded ports can be in use, so it gets those of a new cluster.
+    cluster.up("--zones=a")
+    assert cluster.run("down")[0] == 0
+    new = json.loads((file := cluster.data / "cluster.json").read_text())
+    shutil.rmtree(cluster.data)
     with tarfile.open(request.param) as archive:
         archive.extractall(cluster.data.parent, filter="tar")
+    ports = {it: new[it] for it in ("nodes", "regional")}
+    file.write_text(json.dumps(json.loads(file.read_text()) | ports))
     return cluster.up()
 
 
@@ -57,3 +67,26 @@ def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
     )
     assert app.events_in("due") == [18]
     assert len(list(cluster.data.glob("ministack/state/state-*.json"))) == 1
+
+
+def test_a_filter_that_is_not_valid_drops_nothing_until_it_is_corrected(cluster, app):
+    app.send("loose", '{"kind": "paid"}')
+    app.dynamodb.delete_item(TableName=table_of(app), Key={"id": ITEM["id"]})
+    use(app, "first")
+    log = (cluster.data / "ministack.log").read_text()
+    assert log.count("Invalid filter pattern") == 3 and not app.is_empty("loose")
+    removals = filtered({"eventName": ["REMOVE"]})
+    corrected = shop(
+        LooseOfQueue=lambda it: it | filtered({"body": {"kind": ["paid"]}}),
+        LooseOfStream=lambda it: it | removals,
+        LoosePipe=lambda it: it | {"SourceParameters": it["SourceParameters"] | removals},
+    )
+    app.deploy(corrected, "update")
+    events = app.events_in("seen", 2) + app.events_in("piped")
+    assert sorted(it.get("eventName", "message") for it in events) == ["REMOVE"] * 2 + ["message"]
+
+
+def test_a_queue_keeps_its_messages_when_a_property_that_is_now_refused_is_removed(app):
+    app.send("piped", "17")
+    app.deploy(shop(Piped=lambda _: {"QueueName": "piped"}), "update")
+    assert app.events_in("piped") == [17]

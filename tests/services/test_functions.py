@@ -2,11 +2,10 @@
 
 import json
 import pathlib
-import subprocess
 import urllib.request
 
 import pytest
-from application import FORWARD, PROGRAM, Application, Server, arn_of, eventually, resource
+from application import FORWARD, Application, Server, arn_of, eventually, resource
 
 NODE_MODULES = pathlib.Path(__file__).resolve().parents[2] / ".tools/node/node_modules"
 RAISES = "def handler(event, context): raise ValueError('no card')"
@@ -17,12 +16,6 @@ def map_queue(app, function, name="work", attributes=None, **settings):
     return app.functions.create_event_source_mapping(
         EventSourceArn=app.queue(name, **attributes or {}), FunctionName=function, **settings
     )["UUID"]
-
-
-def send(app, *bodies, queue="work"):
-    """Returns the ids."""
-    url = app.url(queue)
-    return [app.sqs.send_message(QueueUrl=url, MessageBody=it)["MessageId"] for it in bodies]
 
 
 def stack(app, **mapping):
@@ -45,7 +38,7 @@ def stack(app, **mapping):
 def test_the_functions_of_a_stack_are_called_behind_its_queue_and_its_topic(anywhere):
     app = anywhere
     app.deploy(stack(app))
-    send(app, "17")
+    app.send("work", "17")
     (record,) = app.events_in("seen")
     assert (record["body"], record["awsRegion"]) == ("17", app.region)
     eventually(lambda: app.is_empty("work"))
@@ -58,24 +51,24 @@ def test_the_functions_of_a_stack_are_called_behind_its_queue_and_its_topic(anyw
 def test_an_update_of_a_stack_drops_the_filter_of_a_mapping_and_disables_it(app):
     only_paid = {"Filters": [{"Pattern": '{"body": {"kind": ["paid"]}}'}]}
     app.deploy(stack(app, FilterCriteria=only_paid, MaximumBatchingWindowInSeconds=1))
-    send(app, '{"kind": "new"}', '{"kind": "paid"}')
+    app.send("work", '{"kind": "new"}', '{"kind": "paid"}')
     assert [it["body"] for it in app.events_in("seen")] == ['{"kind": "paid"}']
     eventually(lambda: app.is_empty("work"))
     app.deploy(stack(app), "update")
-    send(app, "17")
+    app.send("work", "17")
     assert [it["body"] for it in app.events_in("seen")] == ["17"]
     app.deploy(stack(app, Enabled="false"), "update")
-    send(app, "18")
+    app.send("work", "18")
     assert app.take("seen") == [] and app.events_in("work") == [18]
 
 
 def test_a_mapping_takes_no_message_once_it_is_reported_as_disabled(app):
     app.queue("seen")
     mapping = map_queue(app, app.function("reader"))
-    send(app, "17")
+    app.send("work", "17")
     app.events_in("seen")
     app.functions.update_event_source_mapping(UUID=mapping, Enabled=False)
-    send(app, "18")
+    app.send("work", "18")
     assert app.take("seen") == [] and app.attributes("work")["ApproximateNumberOfMessages"] == "1"
     app.functions.update_event_source_mapping(UUID=mapping, Enabled=True)
     assert [it["body"] for it in app.events_in("seen")] == ["18"]
@@ -111,21 +104,39 @@ def test_a_mapping_that_lambda_refuses_fails_its_stack(server, app):
     [
         ({"code": RAISES}, "ValueError: no card"),
         ({"code": "import missing_module"}, "missing_module"),
-        ({"Runtime": "java21"}, "cannot run runtime java21"),
     ],
 )
 def test_the_error_of_a_function_keeps_its_message_and_is_in_its_story(
     server, app, settings, error
 ):
     map_queue(app, app.function("reader", **settings))
-    (message,) = send(app, "17")
-    trace = [PROGRAM, "trace", message, "--endpoint", server.endpoint]
-    eventually(
-        lambda: error in subprocess.run(trace, check=False, capture_output=True).stdout.decode()
-    )
+    (message,) = app.send("work", "17")
+    eventually(lambda: error in app.story(message))
     (line,) = (it for it in server.printed().splitlines() if message in it)
     assert error in line and not app.is_empty("work")
     server.new_warnings()
+
+
+@pytest.mark.parametrize("kind", ["java21", "an image"])
+def test_a_function_that_needs_docker_takes_no_message_and_gets_one_line(server, app, kind):
+    if kind == "an image":
+        image = {"PackageType": "Image", "Code": {"ImageUri": "shop:1"}}
+        app.functions.create_function(FunctionName="reader", Role=app.role, **image)
+    else:
+        app.function("reader", Runtime=kind)
+    map_queue(app, "reader")
+    (message,) = app.send("work", "17")
+    (line,) = eventually(server.new_warnings)
+    assert f"cannot run {kind}" in line and "`zonemq trigger`" in line
+    app.queue("idle")
+    assert app.take("idle") == [] and "received 0 times" in app.story(message)
+
+
+def test_a_stack_that_repeats_a_mapping_fails(server, app):
+    resources = stack(app)
+    assert "already exists" in app.fails_to_deploy(resources | {"Again": resources["Mapping"]})
+    assert app.functions.list_event_source_mappings()["EventSourceMappings"] == []
+    assert server.new_warnings()
 
 
 def test_a_function_that_an_sdk_subscribes_gets_the_very_next_publish_with_its_own_text(app):
@@ -197,7 +208,8 @@ def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_desti
     app.sns.publish(TopicArn=topic, Message="17")
     (failure,) = app.events_in("failed")
     assert failure["requestPayload"]["Records"][0]["Sns"]["Message"] == "17"
-    assert "the function reader has failed: ValueError: no card" in server.new_warnings()[-1]
+    line = "failed in attempt 1, and has gone to failed: ValueError: no card"
+    eventually(lambda: line in server.printed())
 
 
 def test_the_function_of_a_stack_delivers_its_results_and_its_dead_letters(server, app):
@@ -222,7 +234,7 @@ def test_the_function_of_a_stack_delivers_its_results_and_its_dead_letters(serve
     (letter,) = eventually(lambda: app.sqs.receive_message(**failed).get("Messages"))
     assert letter["Body"] == "0"
     assert "zero" in letter["MessageAttributes"]["ErrorMessage"]["StringValue"]
-    assert len(server.new_warnings()) == 2
+    eventually(lambda: "failed in attempt 2, and has gone to failed: Zero" in server.printed())
 
 
 def test_apis_in_openapi_reach_a_queue_and_a_function(server, app):

@@ -19,14 +19,6 @@ from botocore.exceptions import BotoCoreError, ClientError
 LOST_SECONDS = 10
 
 
-def state_of(cluster):
-    return cluster.data / "ministack/state/state.json"
-
-
-def until_saved(cluster, text):
-    eventually(lambda: state_of(cluster).exists() and text in state_of(cluster).read_text())
-
-
 def buckets(app):
     return [it["Name"] for it in app.s3.list_buckets()["Buckets"]]
 
@@ -77,7 +69,7 @@ def test_ten_crashes_during_uploads_lose_no_message_and_no_older_object(cluster)
     app, numbers, stored, sent = cluster.up(*WITH_MINISTACK), itertools.count(), {}, set()
     app.queue("sent")
     app.bucket("photos", app.queue("work"))
-    until_saved(cluster, "photos")
+    cluster.until_saved("photos")
 
     def work():
         once = {"endpoint_url": app.endpoint, "config": Config(retries={"total_max_attempts": 1})}
@@ -115,10 +107,10 @@ def test_an_idle_table_of_20000_items_is_not_written_again(cluster):
     for first in range(0, 20_000, 25):
         items = [{"PutRequest": {"Item": {"id": {"S": f"row {first + it}"}}}} for it in range(25)]
         app.dynamodb.batch_write_item(RequestItems={"usage": items})
-    until_saved(cluster, "row 19999")
+    cluster.until_saved("row 19999")
 
     def files():
-        return {it: it.stat().st_mtime_ns for it in state_of(cluster).parent.rglob("*")}
+        return {it: it.stat().st_mtime_ns for it in cluster.state.parent.rglob("*")}
 
     before = files()
     # Nothing can be awaited here: the test is that nothing happens.
@@ -133,7 +125,7 @@ def test_a_crash_right_after_a_reset_brings_nothing_back(cluster):
     app.table("usage")
     app.bucket("photos", app.queue("work"))
     app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"picture")
-    until_saved(cluster, "photos")
+    cluster.until_saved("photos")
     urllib.request.urlopen(f"{app.endpoint}/admin/reset?other-services", b"").close()
     cluster.crash()
     app = cluster.up()
@@ -146,7 +138,7 @@ def test_a_stack_whose_creation_a_crash_has_interrupted_can_be_deleted(cluster):
     resources = {"Handle": resource("CloudFormation::WaitConditionHandle"), "Never": never}
     template = json.dumps({"Resources": resources})
     app.cloudformation.create_stack(StackName="shop", TemplateBody=template)
-    until_saved(cluster, "CREATE_IN_PROGRESS")
+    cluster.until_saved("CREATE_IN_PROGRESS")
     cluster.crash()
     app = cluster.up()
     assert app.at_rest("shop")["StackStatus"] == "CREATE_FAILED"
@@ -158,14 +150,14 @@ def test_the_queues_start_alone_if_the_state_is_damaged_or_ministack_is_missing(
     app.queue("work")
     app.table("usage")
     cluster.run("down")
-    whole = state_of(cluster).read_bytes()
-    state_of(cluster).write_bytes(whole[:-9])
+    whole = cluster.state.read_bytes()
+    cluster.state.write_bytes(whole[:-9])
     for variables, why in (({}, "state.json cannot be loaded"), ({"PATH": "/no"}, "pipx install")):
         code, printed = cluster.run("up", "--detach", **variables)
         assert code == 2 and why in printed and "--other-services none" in printed, printed
-        assert state_of(cluster).read_bytes() == whole[:-9] and not processes_in(cluster.data)
+        assert cluster.state.read_bytes() == whole[:-9] and not processes_in(cluster.data)
     assert cluster.up("--other-services=none").names() == ["work"]
-    state_of(cluster).write_bytes(whole)
+    cluster.state.write_bytes(whole)
     assert cluster.restart(*WITH_MINISTACK).dynamodb.list_tables()["TableNames"] == ["usage"]
 
 
@@ -187,7 +179,8 @@ def test_no_process_is_left_when_the_folder_is_removed(cluster):
 
 def test_a_bucket_that_its_stack_has_deleted_stays_away(cluster):
     app = cluster.up(*WITH_MINISTACK)
-    app.deploy({"Photos": resource("S3::Bucket", BucketName="photos")})
+    emptied = [{"Key": "aws-cdk:auto-delete-objects", "Value": "true"}]
+    app.deploy({"Photos": resource("S3::Bucket", BucketName="photos", Tags=emptied)})
     app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"17")
     app.cloudformation.delete_stack(StackName="shop")
     eventually(lambda: app.s3.list_buckets()["Buckets"] == [])
@@ -222,3 +215,11 @@ def test_data_that_looks_like_a_marker_of_the_saved_state_stays_data(cluster):
     app = cluster.restart()
     assert app.dynamodb.scan(TableName="usage")["Items"] == [item]
     assert app.functions.list_functions()["Functions"][0]["Environment"] == variables
+
+
+def test_a_backup_says_that_it_has_no_tables_and_objects(cluster, tmp_path):
+    cluster.up(*WITH_MINISTACK).table("usage")
+    cluster.until_saved("usage")
+    code, printed = cluster.run("backup", tmp_path / "shop.backup")
+    printed = " ".join(printed.split())
+    assert code == 0 and "no tables, objects" in printed and str(cluster.state.parent) in printed

@@ -138,23 +138,13 @@ def test_the_printed_exports_lead_all_services_to_the_server():
     assert "export AWS_ENDPOINT_URL=http://127.0.0.1:" in printed
 
 
-def test_functions_sign_with_the_key_of_a_cluster_that_requires_it():
-    script = """
-import boto3, os
-from application import Application
-class Signing(Application):
-    def __getattr__(self, service):
-        return boto3.client(service)
-app = Signing(os.environ["AWS_ENDPOINT_URL"])
-app.queue("seen")
-source = {"EventSourceArn": app.queue("work"), "FunctionName": app.function("reader")}
-app.functions.create_event_source_mapping(**source)
-app.bucket("photos", source["EventSourceArn"])
-app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
-assert "shoes.jpg" in app.events_in("seen")[0]["body"]
-"""
-    code, printed = under_with([], sys.executable, "-c", script, ZONEMQ_AUTH="on")
-    assert code == 0, printed
+def test_ministack_is_refused_where_clients_must_sign_and_keeps_its_state(cluster):
+    cluster.up(*WITH_MINISTACK).table("usage")
+    cluster.run("down")
+    code, printed = cluster.run("up", "--detach", "--auth=on")
+    assert code == 2 and "it checks no signatures" in printed, printed
+    assert not processes_in(cluster.data)
+    assert cluster.up().dynamodb.list_tables()["TableNames"] == ["usage"]
 
 
 def test_init_scripts_wait_for_an_emulator_that_starts_late(tmp_path):

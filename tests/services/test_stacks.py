@@ -121,6 +121,7 @@ REFUSED = {
     "FilterPolicy": subscription(FilterPolicy={"size": 42}),
     "SQS endpoint ARN": resource("SNS::Topic", Subscription=[{"Protocol": "sqs", "Endpoint": "x"}]),
     "same type": resource("SQS::Queue", FifoQueue=True, RedrivePolicy=POLICY),
+    "Unknown Attribute FifoQueue": resource("SQS::Queue", FifoQueue=False),
     "does not exist": resource("SQS::QueuePolicy", Queues=["/000000000000/no"], PolicyDocument={}),
     "no queues": resource("Pipes::Pipe", Source=WORK, Target={"Ref": "News"}, RoleArn="any"),
     "REST APIs": resource("ApiGatewayV2::Integration", IntegrationSubtype="SQS-SendMessage"),

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 /// The path for `GET` and `POST`.
 pub const FUNCTIONS_PATH: &str = "/admin/functions";
 
-/// The body of a `POST`. A `GET` returns the same without failed calls.
+/// The body of a `POST`. A `GET` returns the same without calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FunctionReport {
     pub functions: Vec<FunctionState>,
     /// The calls that have not been reported to a node yet.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub failed_calls: Vec<FailedCall>,
+    #[serde(rename = "failed_calls", skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<ReportedCall>,
 }
 
 /// A function that gets the messages of a queue.
@@ -34,16 +34,32 @@ pub struct FunctionState {
     pub recent_error: Option<String>,
 }
 
-/// A call in which messages have failed.
+/// A call that belongs into the story of its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailedCall {
+pub struct ReportedCall {
     pub function: String,
     pub queue_arn: String,
-    /// The ids that they have in the queue.
+    /// The ids that they have in the queue, and those that their publishers were told.
     pub message_ids: Vec<String>,
+    #[serde(default)]
+    pub end: CallEnd,
+    /// Empty unless it has failed.
     pub error: String,
-    /// Whether it was the last attempt with the message of a topic.
+    /// Whether it was the last attempt of an asynchronous call, which nothing keeps.
     pub is_dropped: bool,
     /// An age, since the clocks of the caller and the node may differ.
     pub millis_ago: u64,
+}
+
+/// What has become of the messages of a call.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallEnd {
+    #[default]
+    Failed,
+    /// The last attempt has failed, and this destination or dead-letter queue has the call.
+    KeptIn(String),
+    Handled,
+    /// They have matched no filter, so the function has not seen them.
+    Filtered,
 }

@@ -14,8 +14,8 @@ const FAILURE_SKEW_MILLIS: u64 = 1000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimelineEvent {
     pub at_millis: u64,
-    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed` for a call of a function; `published`, and
-    /// then `copied`, `queued`, `duplicate` or `not_copied` for each subscriber.
+    /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed`, `handled` or `filtered` for a call of a
+    /// function; `published`, and then `copied`, `queued`, `duplicate` or `not_copied` for each subscriber.
     pub event: String,
     /// The queue that held the message, or that of the subscriber. Empty for `published`.
     pub queue: String,

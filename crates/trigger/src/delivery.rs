@@ -11,10 +11,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::{self, Record};
 use crate::function::{CallError, Function};
-use crate::mapping::{Mapping, Source};
+use crate::mapping::{MAX_TIMEOUT, Mapping, Source};
 use crate::notice::Notice;
 use crate::queue::{Description, Queue, RETRY_PAUSE, SqsError};
-use crate::response::{Outcome, retry_delay};
+use crate::remarks::{Attempt, Remarks};
+use crate::response::Outcome;
 use crate::server::Turn;
 
 /// A batch whose function cannot be reached is hidden for this time, again and again.
@@ -63,14 +64,18 @@ impl Delivery {
     /// Calls the function once, or several times if the records are too large for one event.
     pub(crate) async fn deliver(&self, queue: &Description, mut records: Vec<Record>) -> Totals {
         let mut totals = Totals::default();
-        let limit = self.mapping.timeout_with(queue.visibility_timeout);
+        let limit = if self.function.is_trusted {
+            MAX_TIMEOUT
+        } else {
+            self.mapping.timeout_with(queue.visibility_timeout)
+        };
         while !records.is_empty() {
             let turn = self.wait_for_turn(queue, &mut records).await;
             if records.is_empty() {
                 break;
             }
             let count = event::fitting(&records);
-            let outcome = match self
+            let (outcome, remarks) = match self
                 .function
                 .call(event::event(&records[..count]), limit, turn)
                 .await
@@ -78,9 +83,10 @@ impl Delivery {
                 Ok(response) => {
                     let ids: BTreeSet<&str> =
                         records[..count].iter().map(|it| it.id.as_str()).collect();
-                    response.outcome(&ids, self.mapping.batching().partial_failures)
+                    let outcome = response.outcome(&ids, self.mapping.batching().partial_failures);
+                    (outcome, response.remarks)
                 }
-                Err(CallError::Failed(reason)) => Outcome::Failed(reason),
+                Err(CallError::Failed(reason)) => (Outcome::Failed(reason), Remarks::default()),
                 Err(CallError::NotStarted(reason)) => {
                     self.note_pause(reason).await;
                     records = self.hold(queue, records).await;
@@ -88,14 +94,27 @@ impl Delivery {
                 }
             };
             self.note_progress().await;
-            let called: Vec<Record> = records.drain(..count).collect();
+            let [called, filtered] = remarks.split(records.drain(..count));
+            if !filtered.is_empty() {
+                // As on AWS, these are deleted even if the function has failed.
+                let ids = filtered.iter().map(|it| it.id.clone()).collect();
+                let at = Instant::now().into_std();
+                self.delete(queue, &filtered).await;
+                self.tell(Notice::Filtered { ids, at }).await;
+            }
             if self.mapping.is_fifo() {
                 // Later messages of a group must wait for a failed one, and return with it.
                 let failed = called.iter().filter(|it| outcome.has_failed(&it.id));
                 let blocked: BTreeSet<_> = failed.map(|it| &it.group).collect();
                 records.retain(|it| !blocked.contains(&it.group));
             }
-            totals += self.settle(queue, called, &outcome).await;
+            let of_topic = called
+                .first()
+                .filter(|_| self.mapping.source == Source::Topic);
+            let attempt = remarks.attempt.or(of_topic.map(Attempt::of_topic));
+            if !called.is_empty() {
+                totals += self.settle(queue, called, &outcome, attempt).await;
+            }
         }
         totals
     }
@@ -159,7 +178,13 @@ impl Delivery {
         Vec::new()
     }
 
-    async fn settle(&self, queue: &Description, records: Vec<Record>, outcome: &Outcome) -> Totals {
+    async fn settle(
+        &self,
+        queue: &Description,
+        records: Vec<Record>,
+        outcome: &Outcome,
+        attempt: Option<Attempt>,
+    ) -> Totals {
         let (of, at) = (records.len(), Instant::now().into_std());
         let (failed, mut done): (Vec<_>, Vec<_>) = records
             .into_iter()
@@ -173,41 +198,40 @@ impl Delivery {
             Outcome::Failed(reason) => reason.clone(),
             _ => "the function listed them in batchItemFailures".to_owned(),
         };
-        let notice = match (failed.first(), self.mapping.source) {
-            (Some(_), Source::Queue(_)) => Some(Notice::BatchFailed {
+        let notice = match (failed.first(), attempt) {
+            (Some(_), None) => Some(Notice::BatchFailed {
                 failed: failed.iter().map(|it| it.id.clone()).collect(),
                 of,
                 at,
                 reason,
             }),
-            (Some(only), Source::Topic) => {
-                let (id, attempt) = (only.id.clone(), only.receive_count);
-                let retry_in = retry_delay(attempt);
+            (Some(only), Some(attempt)) => {
+                let retry_in = attempt.retry_in();
                 match retry_in {
                     // If this fails, the visibility timeout is the delay.
                     Some(delay) => drop(self.queue.hide(queue, &failed, delay).await),
                     None => done.push(only.clone()),
                 }
                 Some(Notice::AttemptFailed {
-                    id,
+                    id: attempt.id,
                     copy: only.id_in_queue.clone(),
                     at,
-                    attempt,
+                    attempt: attempt.number,
                     retry_in,
+                    kept_in: attempt.kept_in,
                     reason,
                 })
             }
-            (None, Source::Queue(_)) if *outcome == Outcome::IgnoredFailures => {
+            (None, None) if *outcome == Outcome::IgnoredFailures => {
                 (!self.has_warned.swap(true, Ordering::Relaxed)).then_some(Notice::IgnoredFailures)
+            }
+            // The queue of a function outside of `MiniStack` is subscribed, so the story of the copy shows its end.
+            (None, Some(Attempt { id, .. })) if self.function.is_trusted => {
+                Some(Notice::Handled { id, at })
             }
             (None, _) => None,
         };
-        if let Err(error) = self.queue.delete(queue, &done).await
-            && !matches!(error, SqsError::NoQueue(_))
-        {
-            let (count, reason) = (done.len(), error.to_string());
-            self.tell(Notice::NotDeleted { count, reason }).await;
-        }
+        self.delete(queue, &done).await;
         if let Some(notice) = notice {
             self.tell(notice).await;
         }
@@ -215,6 +239,15 @@ impl Delivery {
             self.tell(Notice::Recovered).await;
         }
         totals
+    }
+
+    async fn delete(&self, queue: &Description, records: &[Record]) {
+        if let Err(error) = self.queue.delete(queue, records).await
+            && !matches!(error, SqsError::NoQueue(_))
+        {
+            let (count, reason) = (records.len(), error.to_string());
+            self.tell(Notice::NotDeleted { count, reason }).await;
+        }
     }
 
     /// Notes that nothing can be delivered, reports that once if it lasts, and waits a moment.

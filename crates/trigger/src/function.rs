@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::event::MAX_PAYLOAD_BYTES;
+use crate::remarks;
 use crate::response::Response;
 use crate::server::{Server, Turn};
 
@@ -103,7 +104,7 @@ pub(crate) struct Function {
     /// Whether calls must never overlap. A higher concurrency shows that the server is not the emulator.
     takes_turns: bool,
     returns_nothing: bool,
-    /// Whether an accepted connection is proof enough that the server answers.
+    /// Whether zonemq runs the server itself.
     pub(crate) is_trusted: bool,
 }
 
@@ -230,7 +231,11 @@ impl Function {
         }
         let server = response.headers().get(SERVER);
         let is_from_werkzeug = server.is_some_and(|it| it.as_bytes().starts_with(b"Werkzeug"));
+        let remarks = response.headers().get(remarks::HEADER);
+        let remarks = remarks.filter(|_| self.is_trusted);
+        let remarks = remarks.and_then(|it| serde_json::from_slice(it.as_bytes()).ok());
         let response = Response {
+            remarks: remarks.unwrap_or_default(),
             status: response.status().as_u16(),
             has_error_header: response.headers().contains_key("x-amz-function-error"),
             body: String::from_utf8_lossy(&body).into_owned(),

@@ -7,6 +7,7 @@
 //! - `mapping`: which settings AWS accepts
 //! - `event`: what the function gets
 //! - `response`: which messages have failed
+//! - `remarks`: what the bridge to `MiniStack` adds to a response
 //! - `notice`: what the user is told
 
 mod delivery;
@@ -16,6 +17,7 @@ mod mapping;
 mod notice;
 mod poller;
 mod queue;
+mod remarks;
 mod response;
 mod server;
 

@@ -14,7 +14,7 @@ const WINDOW_SECONDS: RangeInclusive<usize> = 0..=300;
 const CONCURRENCIES: RangeInclusive<usize> = 1..=1_000;
 /// The default of Lambda.
 const SHORTEST_DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
-const MAX_TIMEOUT: Duration = Duration::from_mins(30);
+pub(crate) const MAX_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A function, and the queue whose messages it gets.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,7 +19,7 @@ pub enum Notice {
         at: Instant,
         reason: String,
     },
-    /// A message of a topic has failed. Without `retry_in`, it is dropped.
+    /// An asynchronous call has failed, such as that for a message of a topic. Without `retry_in`, it is deleted.
     AttemptFailed {
         /// The id that the publisher was told.
         id: String,
@@ -29,8 +29,14 @@ pub enum Notice {
         at: Instant,
         attempt: u32,
         retry_in: Option<Duration>,
+        /// The destination or dead-letter queue that has it after the last attempt.
+        kept_in: Option<String>,
         reason: String,
     },
+    /// An asynchronous call has succeeded. It has the id that the publisher was told.
+    Handled { id: String, at: Instant },
+    /// Messages have matched no filter, and were deleted without a call.
+    Filtered { ids: Vec<String>, at: Instant },
     /// A response has listed failures, which were deleted. Only the first time is reported.
     IgnoredFailures,
     /// Messages were handled, but are still in the queue.
@@ -48,9 +54,15 @@ pub enum Notice {
 }
 
 impl Notice {
-    /// Whether a person wants a line for it. The others only complete the state of the function.
+    /// Whether a person wants a line for it. The others only complete the state of the function, or the story of a message.
     pub fn is_news(&self) -> bool {
-        !matches!(self, Notice::Recovered | Notice::StoppedInPause(_))
+        !matches!(
+            self,
+            Notice::Recovered
+                | Notice::StoppedInPause(_)
+                | Notice::Handled { .. }
+                | Notice::Filtered { .. }
+        )
     }
 
     /// Whether it is about the settings of the function, and so holds for every run.
@@ -71,12 +83,16 @@ impl fmt::Display for Notice {
                 let noun = if *of == 1 { "message" } else { "messages" };
                 write!(f, "{failed} of {of} {noun} failed ({which}{first}): {}", one_line(reason))
             }
-            Notice::AttemptFailed { id, attempt, retry_in, reason, .. } => {
-                let next = retry_in.map_or("is dropped".to_owned(), |delay| {
-                    format!("is tried again in {} s", delay.as_secs())
-                });
+            Notice::AttemptFailed { id, attempt, retry_in, kept_in, reason, .. } => {
+                let next = match (retry_in, kept_in) {
+                    (Some(delay), _) => format!("is tried again in {} s", delay.as_secs()),
+                    (None, Some(place)) => format!("has gone to {}", one_line(place)),
+                    (None, None) => "is dropped".to_owned(),
+                };
                 write!(f, "message {id} failed in attempt {attempt}, and {next}: {}", one_line(reason))
             }
+            Notice::Handled { id, .. } => write!(f, "message {id} was handled"),
+            Notice::Filtered { ids, .. } => write!(f, "messages that matched no filter: {}", ids.len()),
             Notice::IgnoredFailures => f.write_str(
                 "warning: the response has batchItemFailures, but partial failures are off, so these messages are \
                  deleted, as on AWS: add --partial-failures, or partial_failures = true in a queue file",

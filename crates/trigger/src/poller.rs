@@ -59,8 +59,8 @@ impl Trigger {
         })
     }
 
-    /// Takes an accepted connection as proof that the function's server answers. This is for a server that zonemq runs
-    /// itself, so that it is neither behind a forwarded port nor in a debugger.
+    /// Says that zonemq runs the function's server itself. An accepted connection then proves that it answers, its remarks
+    /// are obeyed, and it enforces the timeout of the function.
     pub fn trust_server(&mut self) {
         self.function.is_trusted = true;
     }

@@ -1,14 +1,13 @@
 //! Decides from the response of a function which messages have failed, and what becomes of these. Pure.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::remarks::Remarks;
+
 /// The runtime interface emulator, and SAM with warm containers, report a timeout with status 200 and this text.
 const TIMED_OUT: &str = "Task timed out";
-/// The waits of Lambda after the first and the second failure of an asynchronous call.
-const RETRY_DELAYS: [Duration; 2] = [Duration::from_mins(1), Duration::from_mins(2)];
 
 /// A response of the Invoke API.
 #[derive(Debug)]
@@ -17,6 +16,7 @@ pub(crate) struct Response {
     /// Whether it has the header `X-Amz-Function-Error`.
     pub(crate) has_error_header: bool,
     pub(crate) body: String,
+    pub(crate) remarks: Remarks,
 }
 
 /// What a call has done with its batch.
@@ -108,18 +108,13 @@ fn listed_failures(
     entries.iter().map(id_of).collect()
 }
 
-/// The time until a topic's message is tried again after this attempt, counted from 1. `None` after the last one.
-pub(crate) fn retry_delay(attempt: u32) -> Option<Duration> {
-    let failures_before = usize::try_from(attempt.saturating_sub(1)).ok()?;
-    RETRY_DELAYS.get(failures_before).copied()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn outcome(status: u16, has_error_header: bool, body: &str, partial: bool) -> Outcome {
         let response = Response {
+            remarks: Remarks::default(),
             status,
             has_error_header,
             body: body.to_owned(),

@@ -15,7 +15,7 @@ from ministack.core.responses import request_scope
 
 from client import Json, RefusedError, UnavailableError, Zonemq
 from lines import Lines
-from patches import Patches
+from patches import Patches, service
 from stacks import Created, ResourceTypes
 
 NAMESPACE = "AWS/SQS"
@@ -51,7 +51,7 @@ def state_of(alarm: Json, complete: list[float], current: list[float]) -> str:
 
 
 def as_plain_alarm(properties: Json) -> Json:
-    """The CDK writes a metric that has a label as a query. MiniStack keeps no queries."""
+    """The CDK writes a metric that has a label as a query. MiniStack evaluates no queries."""
     queries = properties.get("Metrics") or []
     stats = [it["MetricStat"] for it in queries if "MetricStat" in it]
     if not any(it["Metric"].get("Namespace") == NAMESPACE for it in stats):
@@ -63,12 +63,32 @@ def as_plain_alarm(properties: Json) -> Json:
     return others | plain
 
 
+def refuse_math(
+    put: Callable[..., Any], form: Json, given: Json, is_cbor: bool, is_json: bool = False
+) -> Any:
+    cloudwatch = service("cloudwatch")
+    try:
+        as_plain_alarm(given or {"Metrics": cloudwatch._query_metric_data_queries(form, "Metrics")})
+    except ValueError as error:
+        return cloudwatch._error("ValidationError", str(error), 400, is_json, is_cbor)
+    return put(form, given, is_cbor, is_json)
+
+
+def notify(original: Callable[..., None], alarm: Json, *change: str) -> None:
+    """In a notification, the names of a dimension's two fields are in lower case."""
+    alarm = as_plain_alarm(alarm) if len(alarm.get("Metrics") or []) == 1 else alarm
+    listed = [{"name": it["Name"], "value": it["Value"]} for it in alarm.get("Dimensions") or []]
+    original(alarm | {"Dimensions": listed}, *change)
+
+
 class Alarms:
     def __init__(
         self, patches: Patches, types: ResourceTypes, zonemq: Zonemq, lines: Lines
     ) -> None:
         self._zonemq, self._lines = zonemq, lines
         patches.after_import("services.cloudwatch")(self._start)
+        patches.replace("services.cloudwatch", "_put_metric_alarm")(refuse_math)
+        patches.replace("services.cloudwatch", "_dispatch_alarm_actions")(notify)
         types.around("AWS::CloudWatch::Alarm")(self._put_of_stack)
 
     def _put_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
@@ -89,9 +109,9 @@ class Alarms:
             failing = set()
             for (account, region, name), alarm in cloudwatch._alarms.all_items():
                 try:
-                    if alarm.get("Namespace") == NAMESPACE:
+                    if (plain := as_plain_alarm(alarm)).get("Namespace") == NAMESPACE:
                         with request_scope(account, region):
-                            self._evaluate(cloudwatch, alarm)
+                            self._evaluate(cloudwatch, plain)
                 except UnavailableError:
                     failing = reported
                     break

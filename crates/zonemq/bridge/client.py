@@ -18,6 +18,8 @@ PATIENCE_SECONDS = 60
 # All other calls of MiniStack wait while its event loop does.
 PATIENCE_IN_LOOP_SECONDS = 2
 RETRY_SECONDS = 0.2
+# A cluster with MiniStack checks no signatures. An access key of twelve digits names its account.
+SECRET = "zonemq"
 FORM = {"content-type": "application/x-www-form-urlencoded"}
 THROTTLED = ("RequestThrottled", "Throttling")
 
@@ -101,14 +103,9 @@ class Zonemq:
         self.regional: str | None = settings["regional"]
         self.nodes: list[str] = settings["nodes"]
         self._node = 0
-        self._key: list[str] | None = settings["key"]
         self._session: Any = None
         self._clients: dict[tuple[object, ...], Any] = {}
         self._creating = threading.Lock()
-
-    def key_of(self, account: str) -> list[str]:
-        """An access key and its secret. Without signatures, twelve digits name their account."""
-        return self._key or [account, "zonemq"]
 
     def call(
         self, service: str, operation: str, at: Scope | None = None, **parameters: Any
@@ -135,8 +132,7 @@ class Zonemq:
 
         url, (account, region) = self.regional or self.nodes[self._node], Scope.current()
         request = awsrequest.AWSRequest("POST", url, FORM | {"user-agent": AGENT_OF_MESSAGES}, form)
-        key = credentials.Credentials(*self.key_of(account))
-        auth.SigV4Auth(key, service, region).add_auth(request)
+        auth.SigV4Auth(credentials.Credentials(account, SECRET), service, region).add_auth(request)
         response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
         return response.status_code, {}, response.content
 
@@ -192,13 +188,12 @@ class Zonemq:
         with self._creating:
             if identity not in self._clients:
                 self._session = self._session or Session()
-                key, secret = self.key_of(call.scope.account)
                 self._clients[identity] = self._session.create_client(
                     call.service,
                     call.scope.region,
                     endpoint_url=url,
-                    aws_access_key_id=key,
-                    aws_secret_access_key=secret,
+                    aws_access_key_id=call.scope.account,
+                    aws_secret_access_key=SECRET,
                     config=Config(
                         user_agent=agent,
                         retries={"total_max_attempts": 1},

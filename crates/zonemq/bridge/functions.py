@@ -1,63 +1,94 @@
-"""Runs MiniStack's functions: shows their errors, and serves those behind topics."""
+"""Finds and runs MiniStack's functions, and shows their errors."""
 
 import asyncio
 import contextvars
 import json
 import os
 import re
+import threading
 import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
+from ministack.core.responses import request_scope
+
+import filters
 import runtimes
-from async_calls import AsyncCalls, find
-from client import Json, Zonemq
+from client import Json, Scope, Zonemq, name_in
 from gate import Response
 from lines import Lines
-from patches import Patches, imported_service
-
-# Each call is a process. Further messages wait in zonemq.
-CALLS_OF_TOPICS_AT_ONCE = 8
-# Shorter than a node waits for an HTTP endpoint.
-SLOT_TIMEOUT_SECONDS = 10
+from patches import Patches, imported_service, service
+from stacks import Created, ResourceTypes
 
 # Whether the caller shows an error itself, as a trigger does.
 IS_ERROR_REPORTED = contextvars.ContextVar("the error is reported", default=False)
+# The others need Docker.
+RUNTIMES = ("nodejs", "provided", "python")
 
 
-def topic_event(subscription: str, envelope: Json) -> Json:
-    """The event of SNS, from the envelope that an HTTP endpoint gets."""
-    for name in ("SigningCert", "Unsubscribe"):
-        envelope[f"{name}Url"] = envelope.pop(f"{name}URL", None)
-    envelope.setdefault("Subject", None)
-    for attribute in envelope.setdefault("MessageAttributes", {}).values():
-        if attribute["Type"] == "String.Array" or attribute["Type"].startswith("Number"):
-            attribute["Type"] = "String"
-    record = {"EventSource": "aws:sns", "EventVersion": "1.0", "EventSubscriptionArn": subscription}
-    return {"Records": [record | {"Sns": envelope}]}
+def unqualified(arn: str) -> str:
+    return ":".join(arn.split(":")[:7])
+
+
+def find(arn: str) -> Json | None:
+    """The record with which MiniStack runs the function, version or alias."""
+    functions = service("lambda_svc")
+    with request_scope(*Scope.of(arn)):
+        function, config, name = functions._get_func_record_for_ref(arn)
+        # All versions share the reserved concurrency.
+        shared = {"concurrency": functions._functions.get(name, {}).get("concurrency")}
+    return functions._execution_record_for_config(function, config) | shared if function else None
+
+
+def is_served(mapping: Json, lines: Lines) -> bool:
+    """A mapping that could only drop or fail its messages leaves them where they are."""
+    if not (mapping["Enabled"] and (function := find(mapping["FunctionArn"]))):
+        return False
+    config, problem = function["config"], filters.mistake_in(mapping)
+    runtime = "an image" if config.get("PackageType") == "Image" else config.get("Runtime")
+    if runtime and not runtime.startswith(RUNTIMES):
+        problem = f"MiniStack cannot run {runtime}. Serve it yourself, and use `zonemq trigger`"
+    if problem:
+        mapping["LastProcessingResult"] = f"PROBLEM: {problem}"
+        name, source = (
+            config["FunctionName"],
+            name_in(mapping["EventSourceArn"].split("/stream/")[0]),
+        )
+        lines.warn_once(f"the function {name} takes no messages from {source}: {problem}")
+    return not problem
+
+
+def with_all_settings(properties: Json, proceed: Callable[[Json], Created]) -> Created:
+    """MiniStack leaves these two properties out of the function of a stack."""
+    created, limit = proceed(properties), properties.get("ReservedConcurrentExecutions")
+    function = service("lambda_svc")._functions[created[0]]
+    function["concurrency"] = None if limit is None else int(limit)
+    function["config"].pop("DeadLetterConfig", None)
+    if given := properties.get("DeadLetterConfig"):
+        function["config"]["DeadLetterConfig"] = given
+    return created
 
 
 class Functions:
-    def __init__(self, patches: Patches, zonemq: Zonemq, calls: AsyncCalls, lines: Lines) -> None:
-        self._zonemq, self._calls, self._lines = zonemq, calls, lines
-        self._slots = asyncio.Semaphore(CALLS_OF_TOPICS_AT_ONCE)
+    def __init__(
+        self, patches: Patches, types: ResourceTypes, zonemq: Zonemq, lines: Lines
+    ) -> None:
+        self._zonemq, self._lines = zonemq, lines
+        self.is_stopping = threading.Event()
         patches.replace("services.lambda_svc", "_execute_function_dispatch")(self._dispatch)
-        patches.replace("core.lambda_runtime", "execution_credentials")(self._credentials)
+        types.around("AWS::Lambda::Function")(with_all_settings)
 
     def _dispatch(self, run: Callable[..., Json], function: Json, config: Json, *call: Any) -> Json:
         result = runtimes.as_in_lambda(run(function, config, *call))
+        if result.get("error") and self.is_stopping.is_set():
+            # The stop has refused its calls, so this failure must use up no attempt.
+            threading.Event().wait()
         if result.get("error") and not IS_ERROR_REPORTED.get():
             error = result.get("body")
             if isinstance(error, dict) and "errorMessage" in error:
                 error = f"{error.get('errorType', 'Error')}: {error['errorMessage']}"
             self._lines.warn(f"the function {config['FunctionName']} has failed: {error}")
         return result
-
-    def _credentials(self, original: Callable[[Json], Json], config: Json) -> Json:
-        """A cluster that requires signatures knows no roles, so its functions get its key."""
-        variables = original(config)
-        key, secret = self._zonemq.key_of(variables["AWS_ACCESS_KEY_ID"])
-        return variables | {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret}
 
     async def use_address(self, _path: str, _headers: Json, body: bytes) -> Response:
         """`zonemq with` names its regional address, which exists only once the cluster is ready."""
@@ -78,19 +109,3 @@ class Functions:
             # The functions that init scripts have called still run, with the old address.
             await asyncio.to_thread(lambda_runtime.reset)
         return Response.of(200, {})
-
-    async def notify(self, arn: str, headers: Json, body: bytes) -> Response:
-        """A node posts a message of a topic. As on AWS, Lambda then retries a failed call."""
-        if headers.get("x-amz-sns-message-type") != "Notification":
-            return Response.of(200, {})
-        event = topic_event(headers["x-amz-sns-subscription-arn"], json.loads(body))
-        if not (function := find(arn)):
-            return Response.of(404, {"message": f"there is no function {arn}"})
-        try:
-            await asyncio.wait_for(self._slots.acquire(), SLOT_TIMEOUT_SECONDS)
-        # In Python 3.10, this is not the built-in error.
-        except asyncio.TimeoutError:  # noqa: UP041
-            return Response.of(429, {"message": "all functions are busy"})
-        loop = asyncio.get_running_loop()
-        self._calls.start(function, event, lambda: loop.call_soon_threadsafe(self._slots.release))
-        return Response.of(202, {})

@@ -18,6 +18,7 @@ class Lines(logging.Handler):
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
         self._count = 0
+        self._shown: set[str] = set()
         self._counting = threading.Lock()
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -27,6 +28,11 @@ class Lines(logging.Handler):
             text += f": {record.exc_info[1]!r}"
         if not any(words in text for words in NOT_SHOWN):
             self.warn(f"MiniStack: {text}")
+
+    def warn_once(self, text: str) -> None:
+        if text not in self._shown and len(self._shown) < MAX_LINES:
+            self._shown.add(text)
+            self.warn(text)
 
     def warn(self, text: str) -> None:
         text = "".join(it if it.isprintable() else repr(it)[1:-1] for it in text[:MAX_CHARACTERS])

@@ -1,12 +1,13 @@
 """The event source mappings of queues. MiniStack keeps them, and zonemq's triggers serve them.
 
 The process of the triggers asks for the enabled mappings in a long poll, and names those that it
-serves. Each trigger posts its batches here, and gets the response of Lambda's Invoke.
+serves. Each trigger posts its batches here, and gets the response of Lambda's Invoke, with remarks
+that `crates/trigger/src/remarks.rs` describes.
 """
 
 import asyncio
-import contextlib
 import json
+import re
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -14,10 +15,12 @@ from typing import Any
 from ministack.core.concurrency import run_reentrant
 from ministack.core.responses import error_response_json
 
-import functions
-from async_calls import find
+import filters
+from async_calls import AsyncCalls
 from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
+from functions import IS_ERROR_REPORTED, find, is_served
 from gate import Response
+from lines import Lines
 from patches import Patches, imported_service, service
 from stacks import Created, ResourceTypes, is_true
 
@@ -36,6 +39,7 @@ DEFAULTS: Json = {
     "MaximumBatchingWindowInSeconds": 0,
     "ScalingConfig": {},
 }
+DEFAULTS_OF_STREAMS = {"FilterCriteria": {}, "MaximumRetryAttempts": -1}
 
 
 def is_of_queue(mapping: Json) -> bool:
@@ -57,16 +61,11 @@ def check_settings(mapping: Json) -> None:
         raise ValueError(
             "A BatchSize above 10 needs a MaximumBatchingWindowInSeconds of at least 1"
         )
-    for it in mapping["FilterCriteria"].get("Filters", []):
-        with contextlib.suppress(ValueError):
-            if isinstance(json.loads(it.get("Pattern", "")), dict):
-                continue
-        raise ValueError("Invalid filter pattern definition")
 
 
-def settings_of_trigger(mapping: Json) -> Json | None:
+def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
     """`None` if its function must not be called."""
-    function = is_of_queue(mapping) and mapping["Enabled"] and find(mapping["FunctionArn"])
+    function = is_of_queue(mapping) and is_served(mapping, lines) and find(mapping["FunctionArn"])
     if not function:
         return None
     given = DEFAULTS | mapping
@@ -83,13 +82,19 @@ def settings_of_trigger(mapping: Json) -> Json | None:
         "window": int(given["MaximumBatchingWindowInSeconds"]),
         "partial_failures": "ReportBatchItemFailures" in given["FunctionResponseTypes"],
         "concurrency": min(concurrency, reserved or concurrency),
-        "timeout": int(function["config"].get("Timeout", 3)),
     }
 
 
 class Mappings:
-    def __init__(self, patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
-        self._zonemq = zonemq
+    def __init__(
+        self,
+        patches: Patches,
+        types: ResourceTypes,
+        zonemq: Zonemq,
+        calls: AsyncCalls,
+        lines: Lines,
+    ) -> None:
+        self._zonemq, self._calls, self._lines = zonemq, calls, lines
         # What the triggers serve, or have been told to.
         self._served: list[Json] = []
         # Their records by id. A trigger that stops can still post a batch for a deleted mapping.
@@ -101,6 +106,10 @@ class Mappings:
         types.around("AWS::Lambda::EventSourceMapping")(self._put_of_stack)
 
     def _check(self, given: Json) -> None:
+        if mistake := filters.mistake_in(given):
+            raise ValueError(mistake)
+        if not is_of_queue(given):
+            return
         mapping, arn = DEFAULTS | given, given["EventSourceArn"]
         check_settings(mapping)
         if not (function := find(mapping.get("FunctionName", ""))):
@@ -123,8 +132,7 @@ class Mappings:
 
     def _refusal(self, mapping: Json) -> Any:
         try:
-            if is_of_queue(mapping):
-                self._check(mapping)
+            self._check(mapping)
         except (ValueError, RefusedError) as error:
             return error_response_json("InvalidParameterValueException", str(error))
         except UnavailableError as error:
@@ -141,26 +149,37 @@ class Mappings:
     async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
         """A mapping that is reported as disabled or deleted takes no further message."""
         response = await handle(*request)
-        if request[0] != "GET" and "/event-source-mappings" in request[1]:
+        if request[0] != "GET" and re.search("/event-source-mappings|/concurrency$", request[1]):
             await self.until_stopped()
         return response
 
     def _put_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        if not is_of_queue(properties):
-            return proceed(properties)
         self._check(properties)
-        is_enabled = is_true(properties.get("Enabled", True))
-        created = proceed(DEFAULTS | properties | {"Enabled": is_enabled})
-        service("lambda_svc")._esms[created[0]]["State"] = "Enabled" if is_enabled else "Disabled"
+        mappings = service("lambda_svc")._esms
+        earlier = {
+            it["UUID"]: (it["EventSourceArn"], it["FunctionArn"]) for it in mappings.values()
+        }
+        # MiniStack would keep the value of a property that an update has dropped.
+        defaults = DEFAULTS if is_of_queue(properties) else DEFAULTS_OF_STREAMS
+        created = proceed(defaults | properties)
+        ends = mappings[created[0]]["EventSourceArn"], mappings[created[0]]["FunctionArn"]
+        if created[0] not in earlier and ends in earlier.values():
+            service("lambda_svc")._delete_esm(created[0])
+            raise ValueError(f"An event source mapping from {ends[0]} to {ends[1]} already exists")
         asyncio.run(self.until_stopped())
         return created
 
     def _enabled(self) -> list[Json]:
         lambda_svc = imported_service("lambda_svc")
         mappings = {it["UUID"]: it for it in lambda_svc._esms.all_values()} if lambda_svc else {}
+        mappings |= self._calls.queues.mappings
         served = {it["id"] for it in self._served}
         self._records = {key: it for key, it in self._records.items() if key in served} | mappings
-        return [it for key in sorted(mappings) if (it := settings_of_trigger(mappings[key]))]
+        return [
+            it
+            for key in sorted(mappings)
+            if (it := settings_of_trigger(mappings[key], self._lines))
+        ]
 
     async def _until(self, is_so: Callable[[list[Json]], bool], seconds: float) -> list[Json]:
         deadline = time.monotonic() + seconds
@@ -186,28 +205,34 @@ class Mappings:
         response: Response = await run_reentrant(self._run, mapping, function, json.loads(body))
         return response
 
-    def _run(self, mapping: Json, function: Json, event: Json) -> Response:
-        lambda_svc, arn = service("lambda_svc"), mapping["EventSourceArn"]
-        records = lambda_svc._apply_filter_criteria(event["Records"], mapping)
-        # As on AWS, the others are deleted even if the function fails.
-        matching = {it["receiptHandle"] for it in records}
-        others = [it["receiptHandle"] for it in event["Records"]]
-        for handle in (it for it in others if it not in matching) if records else ():
-            with contextlib.suppress(RefusedError, UnavailableError):
-                message = {"QueueUrl": url_of_queue(arn), "ReceiptHandle": handle}
-                self._zonemq.call("sqs", "delete_message", Scope.of(arn), **message)
-        if not records:
-            return Response.of(200, None)
-        functions.IS_ERROR_REPORTED.set(True)
-        result = lambda_svc._execute_function(function, {"Records": records})
+    def _filter_and_call(
+        self, mapping: Json, function: Json, records: list[Json]
+    ) -> tuple[Json, Json]:
+        matching = filters.matching(records, mapping)
+        kept = {it["receiptHandle"] for it in matching}
+        remarks = {
+            "filtered": [at for at, it in enumerate(records) if it["receiptHandle"] not in kept]
+        }
+        if not matching:
+            return {}, remarks
+        result = service("lambda_svc")._execute_function(function, {"Records": matching})
         mapping["LastProcessingResult"] = (
             "PROBLEM: Function call failed" if result.get("error") else "OK"
         )
+        return result, remarks
+
+    def _run(self, mapping: Json, function: Json, event: Json) -> Response:
+        IS_ERROR_REPORTED.set(True)
+        if mapping["UUID"] == mapping["EventSourceArn"]:
+            result, remarks = self._calls.run(function, *event["Records"])
+        else:
+            result, remarks = self._filter_and_call(mapping, function, event["Records"])
         payload = result.get("body")
         if isinstance(payload, str) and result.get("raw_payload"):
             payload = payload.encode()
         return Response(
             429 if result.get("throttle") else 200,
             payload if isinstance(payload, bytes) else json.dumps(payload).encode(),
-            {"x-amz-function-error": "Unhandled"} if result.get("error") else {},
+            {"x-zonemq-remarks": json.dumps(remarks)}
+            | ({"x-amz-function-error": "Unhandled"} if result.get("error") else {}),
         )

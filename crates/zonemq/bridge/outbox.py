@@ -6,10 +6,13 @@ target keep their order, and arrive twice only if a response was lost.
 """
 
 import collections
+import contextlib
 import contextvars
 import itertools
 import threading
 import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from typing import NamedTuple
 
 from client import (
@@ -27,6 +30,8 @@ from lines import Lines
 # For all targets together.
 MAX_WAITING_BYTES = 256 << 20
 STUCK_SECONDS = 30
+# A flush gives up if no event has left for this long, which is longer than an election.
+FLUSH_SECONDS = 10
 SQS_BATCH = 10
 # A reset deletes the queues before it tells the bridge. An event that it drops is not lost.
 RESET_GRACE_SECONDS = 1
@@ -35,14 +40,30 @@ RESET_GRACE_SECONDS = 1
 DEAD_LETTER_QUEUE = contextvars.ContextVar[str | None]("dead-letter queue", default=None)
 # The number of resets before the call that causes an event, if another thread emits it later.
 RESETS_AT_CAUSE = contextvars.ContextVar[int | None]("resets at the cause", default=None)
+RECEIPTS = contextvars.ContextVar[list[Future[bool]] | None]("receipts", default=None)
+
+Sender = Callable[[Call], Json]
 
 
 class Event(NamedTuple):
     call: Call
+    sender: Sender
+    receipt: Future[bool]
     dead_letter_queue: str | None
     resets: int
     posted: float
     size: int
+
+
+@contextlib.contextmanager
+def receipts() -> Iterator[list[Future[bool]]]:
+    """Each event that is posted meanwhile adds a receipt: whether zonemq has taken it."""
+    collected: list[Future[bool]] = []
+    token = RECEIPTS.set(collected)
+    try:
+        yield collected
+    finally:
+        RECEIPTS.reset(token)
 
 
 def as_batch(events: list[Event]) -> Event | None:
@@ -67,7 +88,9 @@ class Outbox:
         self.resets = 0
         self._waiting: dict[str, collections.deque[Event]] = {}
         self._waiting_bytes = 0
+        self._last_progress = 0.0
         self._open_sends = 0
+        self._announced = 0
         self._changed = threading.Condition()
 
     def send(self, queue_arn: str, body: str, **parameters: object) -> None:
@@ -79,21 +102,34 @@ class Outbox:
         parameters |= {"Subject": subject} if subject else {}
         self.post(topic_arn, Call(Scope.of(topic_arn), "sns", "publish", parameters))
 
-    def post(self, target: str, call: Call) -> None:
-        """Returns at once."""
-        at_cause, size = RESETS_AT_CAUSE.get(), len(str(call))
+    def post(self, target: str, call: Call, sender: Sender | None = None) -> None:
+        """Returns at once. All events of a target must have the same sender."""
+        at_cause, size, receipt = RESETS_AT_CAUSE.get(), len(str(call)), Future[bool]()
+        # A caller that stops waiting must not cancel it.
+        receipt.set_running_or_notify_cancel()
         with self._changed:
             if at_cause not in (None, self.resets):
                 return
+            if (collected := RECEIPTS.get()) is not None:
+                collected.append(receipt)
             if self._waiting_bytes + size > MAX_WAITING_BYTES:
                 self._lines.warn(f"an event for {target} is lost: too many wait for zonemq")
+                receipt.set_result(False)
                 return
             self._waiting_bytes += size
             if target not in self._waiting:
                 self._waiting[target] = collections.deque()
                 threading.Thread(target=self._drain, args=[target], daemon=True).start()
-            event = Event(call, DEAD_LETTER_QUEUE.get(), self.resets, time.monotonic(), size)
-            self._waiting[target].append(event)
+            origin = DEAD_LETTER_QUEUE.get(), self.resets, time.monotonic(), size
+            self._waiting[target].append(
+                Event(call, sender or self._zonemq.attempt, receipt, *origin)
+            )
+
+    def announce(self, threads: int) -> None:
+        """Counts the threads that are about to post events, so that a flush waits for them."""
+        with self._changed:
+            self._announced += threads
+            self._changed.notify_all()
 
     def reset(self) -> None:
         """No event that was posted before reaches zonemq after this has returned."""
@@ -102,11 +138,15 @@ class Outbox:
             self._changed.notify_all()
             self._changed.wait_for(lambda: self._open_sends == 0)
 
-    def flush(self, seconds: float) -> int:
-        """Waits until no event does. Returns how many still wait after this time."""
+    def flush(self) -> int:
+        """Waits until no event does. Returns how many are stuck."""
         with self._changed:
-            self._changed.wait_for(lambda: not self._waiting, seconds)
-            return sum(map(len, self._waiting.values()))
+            self._last_progress = time.monotonic()
+            while self._waiting or self._announced:
+                if (left := self._last_progress + FLUSH_SECONDS - time.monotonic()) <= 0:
+                    break
+                self._changed.wait(left)
+            return sum(map(len, self._waiting.values())) + self._announced
 
     def _drain(self, target: str) -> None:
         with self._changed:
@@ -116,8 +156,11 @@ class Outbox:
                 oldest = list(itertools.islice(events, SQS_BATCH))
             for event in self._send_together(oldest):
                 self._deliver(target, event)
+            for event in (it for it in oldest if not it.receipt.done()):
+                event.receipt.set_result(True)
             with self._changed:
                 self._waiting_bytes -= sum(events.popleft().size for _ in oldest)
+                self._last_progress = time.monotonic()
                 if not events:
                     del self._waiting[target]
                     self._changed.notify_all()
@@ -147,6 +190,7 @@ class Outbox:
                 grace = event.posted + RESET_GRACE_SECONDS - time.monotonic()
                 if not self._is_reset_within(event, grace if error.is_missing else 0):
                     self._give_up(target, event, error)
+                    event.receipt.set_result(False)
                 return
 
     def _send_unless_reset(self, event: Event) -> Json:
@@ -155,7 +199,7 @@ class Outbox:
                 return {}
             self._open_sends += 1
         try:
-            return self._zonemq.attempt(event.call)
+            return event.sender(event.call)
         finally:
             with self._changed:
                 self._open_sends -= 1

@@ -4,7 +4,9 @@ import threading
 from collections.abc import Callable
 
 from client import Json, Scope, Zonemq, name_in, unless_missing
+from patches import Patches
 from stacks import (
+    PROVISIONERS,
     Created,
     ResourceTypes,
     as_text,
@@ -50,6 +52,8 @@ class Queues:
 
     def create(self, logical_id: str, properties: Json, stack: str) -> Created:
         is_fifo = is_true(properties.get("FifoQueue"))
+        if "FifoQueue" in properties and not is_fifo:
+            raise ValueError("Unknown Attribute FifoQueue: leave it out for a standard queue")
         name = properties.get("QueueName") or generated_name(
             stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
         )
@@ -126,7 +130,14 @@ class Policies:
                 self._set_policy(target, "")
 
 
-def install(types: ResourceTypes, zonemq: Zonemq) -> None:
+def install(patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
+    @patches.replace(PROVISIONERS, "_replacing_change")
+    def is_replaced(original: Callable[..., bool], kind: str, old: Json, new: Json) -> bool:
+        """A saved stack can have `FifoQueue: false`. Its removal must not cost the messages."""
+        is_standard = not any(is_true(it.get("FifoQueue")) for it in (old, new))
+        same = {"FifoQueue": None} if is_standard else {}
+        return original(kind, old | same, new | same)
+
     def of_queue(url: str, policy: str) -> None:
         zonemq.call("sqs", "set_queue_attributes", QueueUrl=url, Attributes={"Policy": policy})
 

@@ -1,4 +1,4 @@
-//! Stores what triggers report: the state of each function, and its failed calls. A trigger is a separate process that
+//! Stores what triggers report: the state of each function, and what its calls did with messages. A trigger is a separate process that
 //! calls a function with the messages of a queue, as AWS Lambda does.
 //!
 //! The reports are kept in memory only. An error text may quote a message, so only callers who may see bodies may read
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use zonemq_admin::functions::{FailedCall, FunctionReport, FunctionState};
+use zonemq_admin::functions::{CallEnd, FunctionReport, FunctionState, ReportedCall};
 use zonemq_admin::messages::TimelineEvent;
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::time::Millis;
@@ -19,7 +19,7 @@ use crate::http::url_query::message_id;
 /// How long a function's state is kept without a new report. That is three missed reports.
 const STATE_LIFETIME: Duration = Duration::from_secs(16);
 const MAX_FUNCTIONS: usize = 1_000;
-/// The memory for failed calls. The oldest are dropped to make room for new ones.
+/// The memory for calls. The oldest are dropped to make room for new ones.
 const MAX_CALLS_BYTES: usize = 2 << 20;
 /// The maximum length of each reported text. A trigger cuts errors to 300 characters and an ellipsis; names are shorter.
 const MAX_CHARACTERS: usize = 301;
@@ -40,6 +40,7 @@ struct Reported {
 struct KeptCall {
     at: Millis,
     queue: String,
+    event: &'static str,
     says: String,
     messages: Vec<MessageId>,
 }
@@ -49,18 +50,31 @@ fn bounded(text: &str) -> String {
 }
 
 impl KeptCall {
-    fn of(call: &FailedCall, now: Millis) -> KeptCall {
+    fn of(call: &ReportedCall, now: Millis) -> KeptCall {
         let (function, error) = (bounded(&call.function), bounded(&call.error));
         let ids = call.message_ids.iter();
-        let end = if call.is_dropped {
-            " for the last time, and dropped"
-        } else {
-            ""
+        let failed = |end: &str| {
+            let says = format!("failed in the function {function}{end}: {error}");
+            (TimelineEvent::FAILED, says)
+        };
+        let (event, says) = match &call.end {
+            CallEnd::Failed if call.is_dropped => failed(" for the last time, and dropped"),
+            CallEnd::Failed => failed(""),
+            CallEnd::KeptIn(place) => failed(&format!(
+                " for the last time, and sent to {}",
+                bounded(place)
+            )),
+            CallEnd::Handled => ("handled", format!("handled by the function {function}")),
+            CallEnd::Filtered => (
+                "filtered",
+                format!("dropped, because it matches no filter of the function {function}"),
+            ),
         };
         KeptCall {
             at: Millis(now.0.saturating_sub(call.millis_ago)),
             queue: bounded(call.queue_arn.rsplit(':').next().unwrap_or_default()),
-            says: format!("failed in the function {function}{end}: {error}"),
+            event,
+            says,
             messages: ids.filter_map(|id| message_id(id).ok()).collect(),
         }
     }
@@ -90,7 +104,7 @@ impl FunctionReports {
                 all.states.insert(key, (state, Instant::now()));
             }
         }
-        for call in &report.failed_calls {
+        for call in &report.calls {
             let call = KeptCall::of(call, now);
             all.calls_bytes += call.bytes();
             all.calls.push_back(call);
@@ -109,13 +123,13 @@ impl FunctionReports {
         current.map(|(state, _)| state.clone()).collect()
     }
 
-    /// The failed calls that included this message, as events of its timeline.
+    /// The calls that included this message, as events of its timeline.
     pub(super) fn timeline_of(&self, id: MessageId) -> Vec<TimelineEvent> {
         let all = self.0.lock();
         let calls = all.calls.iter().filter(|it| it.messages.contains(&id));
         let event = |call: &KeptCall| TimelineEvent {
             at_millis: call.at.0,
-            event: TimelineEvent::FAILED.to_owned(),
+            event: call.event.to_owned(),
             queue: call.queue.clone(),
             says: call.says.clone(),
             ..TimelineEvent::default()
@@ -129,17 +143,18 @@ mod tests {
     use super::*;
 
     fn failure(id: u128, error: &str) -> FunctionReport {
-        let call = FailedCall {
+        let call = ReportedCall {
             function: "charge".to_owned(),
             queue_arn: "arn:aws:sqs:r:1:orders".to_owned(),
             message_ids: vec![MessageId(id).to_string()],
             error: error.to_owned(),
+            end: CallEnd::Failed,
             is_dropped: false,
             millis_ago: 100,
         };
         FunctionReport {
             functions: Vec::new(),
-            failed_calls: vec![call],
+            calls: vec![call],
         }
     }
 
@@ -164,7 +179,7 @@ mod tests {
         let reports = FunctionReports::default();
         let report = FunctionReport {
             functions: vec![FunctionState::default()],
-            failed_calls: Vec::new(),
+            calls: Vec::new(),
         };
         reports.add(&report, Millis(0));
         assert_eq!(reports.states(), report.functions);

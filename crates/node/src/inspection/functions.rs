@@ -14,7 +14,7 @@ use super::context::InspectionContext;
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<FunctionReport> {
     Json(FunctionReport {
         functions: node.functions.states(),
-        failed_calls: Vec::new(),
+        calls: Vec::new(),
     })
 }
 

@@ -6,6 +6,7 @@ use zonemq_queue::ids::{MessageId, QueueKey, TopicKey};
 use zonemq_queue::time::{Millis, Seconds};
 
 use super::backlog::duration;
+use super::subscriber_names::SubscriberNames;
 use crate::statistics::message_events::{EventKind, MessageEvent, MessageHistory, Miss};
 
 fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> TimelineEvent {
@@ -26,6 +27,7 @@ pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
     held_at: Option<Millis>,
+    names: &SubscriberNames,
 ) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     // When the current visibility timeout ends, and in which queue.
@@ -72,11 +74,11 @@ pub(super) fn timeline_of(
                 copy,
                 is_dead_letter,
             } => life.push(if *original == id {
-                copied(*at, queue, *copy, *is_dead_letter)
+                copied(*at, queue, *copy, *is_dead_letter, names)
             } else {
                 arrived(*at, queue, *original, *is_dead_letter)
             }),
-            EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why)),
+            EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why, names)),
             EventKind::Published { .. } | EventKind::PublishedAgain(_) => {}
             EventKind::Sent(_) => {
                 was_sent = true;
@@ -170,32 +172,23 @@ fn published_again(at: Millis) -> TimelineEvent {
     }
 }
 
-/// Names the subscriber whose messages go to this queue: the queue itself, or the HTTP endpoint that it buffers for.
-pub(super) fn subscriber(queue: &QueueKey) -> String {
-    if queue.is_outbox() {
-        format!("the HTTP endpoint of {}", queue.name)
-    } else {
-        queue.name.clone()
-    }
-}
-
-fn not_copied(at: Millis, queue: &QueueKey, why: &Miss) -> TimelineEvent {
+fn not_copied(at: Millis, queue: &QueueKey, why: &Miss, names: &SubscriberNames) -> TimelineEvent {
     let event = match why {
         Miss::Duplicate => "duplicate",
         Miss::Filtered(_) | Miss::Rejected(_) => "not_copied",
     };
-    event_at(at, event, queue, not_delivered(queue, why))
+    event_at(at, event, queue, not_delivered(&names.of(queue), why))
 }
 
 /// Explains why a subscriber has not received a published message.
-pub(super) fn not_delivered(queue: &QueueKey, why: &Miss) -> String {
+pub(super) fn not_delivered(subscriber: &str, why: &Miss) -> String {
     let why = match why {
         Miss::Filtered(Some(reason)) => format!("its filter rejected it, because {reason}"),
         Miss::Filtered(None) => "its filter rejected it".to_owned(),
         Miss::Rejected(why) => format!("the queue {why}"),
         Miss::Duplicate => "the queue dropped it as a duplicate".to_owned(),
     };
-    format!("not delivered to {}: {why}", subscriber(queue))
+    format!("not delivered to {subscriber}: {why}")
 }
 
 /// The first event of a message that a topic has delivered to a queue, as a copy of the published `original`.
@@ -217,9 +210,15 @@ fn arrived(
     }
 }
 
-fn copied(at: Millis, queue: &QueueKey, copy: MessageId, is_dead_letter: bool) -> TimelineEvent {
+fn copied(
+    at: Millis,
+    queue: &QueueKey,
+    copy: MessageId,
+    is_dead_letter: bool,
+    names: &SubscriberNames,
+) -> TimelineEvent {
     if queue.is_outbox() {
-        let says = format!("queued for {}", subscriber(queue));
+        let says = format!("queued for {}", names.of(queue));
         return event_at(at, "queued", queue, says);
     }
     let says = if is_dead_letter {
@@ -269,7 +268,7 @@ mod tests {
             events: events.collect(),
             since: None,
         };
-        let life = timeline_of(ID, &history, Some(Millis(now)));
+        let life = timeline_of(ID, &history, Some(Millis(now)), &SubscriberNames::default());
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
@@ -341,7 +340,11 @@ mod tests {
             }],
             since: None,
         };
-        let of = |id| timeline_of(id, &history, None).remove(0).other_id;
+        let of = |id| {
+            timeline_of(id, &history, None, &SubscriberNames::default())
+                .remove(0)
+                .other_id
+        };
         assert_eq!(of(ID), Some(MessageId(8).to_string()));
         assert_eq!(of(MessageId(8)), Some(ID.to_string()));
     }

@@ -20,6 +20,7 @@ use zonemq_world::World;
 use super::context::InspectionContext;
 use super::message_timeline::timeline_of;
 use super::shown_message::{shown_at, with_content};
+use super::subscriber_names::SubscriberNames;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::http::refusal::Refusal;
 use crate::http::url_query::message_id;
@@ -220,19 +221,20 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
 }
 
 /// The events of a message that this node has recorded as the leader of any group, and the time since when they are known.
-/// They include the failed calls of functions that were reported to this node.
+/// They include the calls of functions that were reported to this node.
 fn timeline_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
     is_held: bool,
 ) -> (Vec<TimelineEvent>, Millis) {
     let (mut life, mut since) = (Vec::new(), node.started);
+    let names = SubscriberNames::on(node);
     for replica in node.groups.with_queues() {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
 
         let held_at = is_held.then(|| group.time().now());
-        life.extend(timeline_of(id, &history, held_at));
+        life.extend(timeline_of(id, &history, held_at, &names));
         since = since.max(history.since.unwrap_or(since));
     }
     life.extend(node.functions.timeline_of(id));

@@ -22,5 +22,6 @@ pub(crate) mod queue_report;
 pub(crate) mod raft_log;
 pub(crate) mod recording;
 pub(crate) mod shown_message;
+pub(crate) mod subscriber_names;
 pub(crate) mod topics;
-pub(crate) mod undelivered;
+mod undelivered;

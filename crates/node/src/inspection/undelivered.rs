@@ -12,7 +12,8 @@ use zonemq_queue::ids::{MessageId, TopicKey};
 use zonemq_world::World;
 
 use super::context::InspectionContext;
-use super::message_timeline::{not_delivered, subscriber};
+use super::message_timeline::not_delivered;
+use super::subscriber_names::SubscriberNames;
 use crate::statistics::message_events::{EventKind, MessageEvent};
 
 /// The maximum number of topics in the response, and of subscribers for each topic.
@@ -27,7 +28,7 @@ struct Sums {
 }
 
 impl Sums {
-    fn add(&mut self, event: &MessageEvent) {
+    fn add(&mut self, event: &MessageEvent, names: &SubscriberNames) {
         match (&event.kind, &event.queue, &self.current) {
             (
                 EventKind::Published {
@@ -51,7 +52,8 @@ impl Sums {
                 if original == id =>
             {
                 let sum = self.topics.entry(topic.clone()).or_default();
-                let (name, says) = (subscriber(queue), not_delivered(queue, why));
+                let name = names.of(queue);
+                let says = not_delivered(&name, why);
                 if !is_taken && sum.why_untaken.len() < MAX_LISTED {
                     sum.why_untaken.push(says.clone());
                 }
@@ -77,11 +79,14 @@ impl Sums {
 
 /// `GET /admin/undelivered`: the topics with messages that some subscriber has not received.
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
-    let replicas = node.groups.with_queues();
+    let (replicas, names) = (node.groups.with_queues(), SubscriberNames::on(&node));
     let sum_up = move || {
         let mut sums = Sums::default();
         for replica in replicas {
-            replica.message_counters.events.for_each(|it| sums.add(it));
+            replica
+                .message_counters
+                .events
+                .for_each(|it| sums.add(it, &names));
         }
         sums.into_list()
     };

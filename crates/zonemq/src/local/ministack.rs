@@ -3,12 +3,14 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::json;
@@ -22,9 +24,11 @@ use super::cluster::{ANY_KEY, Cluster, DataFolder};
 use super::launch::{self, Lifetime};
 use super::sdk_environment::in_path;
 use crate::failure::Failure;
+use crate::files::node_folder::holder;
 use crate::files::{durable_file, key_file};
 use crate::http;
 use crate::options::other_services::RUN_CODE;
+use crate::terminal::output::print_error;
 
 /// The only version with which the bridge works. `packaging/localstack/ministack.txt` pins it too.
 const VERSION: &str = "1.6.4";
@@ -39,6 +43,9 @@ const KEPT_VARIABLES: [&str; 8] = [
     "PYTHONPATH",
     "PYTHONUSERBASE",
 ];
+/// A process that takes longer to stop is killed.
+const STOP_TIMEOUT: Duration = Duration::from_mins(15);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 // The parts of its folder.
 const BRIDGE: &str = "bridge";
 const STATE: &str = "state";
@@ -53,11 +60,14 @@ const SOURCES: &[(&str, &str)] = sources![
     "alarms.py",
     "apis.py",
     "async_calls.py",
+    "call_queues.py",
     "client.py",
     "custom_resources.py",
     "events.py",
+    "filters.py",
     "functions.py",
     "gate.py",
+    "kept_data.py",
     "lines.py",
     "main.py",
     "mappings.py",
@@ -72,6 +82,8 @@ const SOURCES: &[(&str, &str)] = sources![
     "stand_ins.py",
     "state.py",
     "state_file.py",
+    "stop.py",
+    "streams.py",
     "tasks.py",
     "views.py"
 ];
@@ -174,14 +186,58 @@ impl Launch {
     }
 }
 
-/// Stops the process of a cluster that keeps its data, if there is one. It saves its state first.
+pub(crate) fn is_running(folder: &DataFolder) -> anyhow::Result<bool> {
+    Ok(holder(&folder.ministack_lock())?.is_some())
+}
+
+/// Stops the process of a cluster that keeps its data, if there is one. [`check_stop`] tells whether it has saved everything.
 pub(crate) async fn stop(folder: &DataFolder) -> anyhow::Result<()> {
+    if let Some(process) = holder(&folder.ministack_lock())? {
+        launch::signal(process, Signal::SIGTERM)?;
+        launch::signal(process, Signal::SIGCONT)?;
+    }
+    until_ended(folder).await?;
     launch::stop_holder(&folder.ministack_lock()).await
+}
+
+/// Waits while the process saves its state, which takes longer the more data it has. Returns after [`STOP_TIMEOUT`] in any case.
+pub(crate) async fn until_ended(folder: &DataFolder) -> anyhow::Result<()> {
+    let began = Instant::now();
+    while !launch::wait_until(PROGRESS_INTERVAL, || Ok(!is_running(folder)?)).await?
+        && began.elapsed() < STOP_TIMEOUT
+    {
+        let seconds = began.elapsed().as_secs();
+        print_error!(
+            "waiting for MiniStack to save its state and deliver its events ({seconds} s)"
+        );
+    }
+    Ok(())
+}
+
+/// Fails if the process that has just ended has lost something.
+pub(crate) fn check_stop(folder: &DataFolder) -> anyhow::Result<()> {
+    let file = losses_file(folder);
+    match fs::read_to_string(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error).with_context(|| format!("{} cannot be read", file.display())),
+        // A full disk can leave it empty.
+        Ok(losses) if losses.is_empty() => Err(anyhow!("MiniStack has not stopped in order")),
+        Ok(losses) => Err(anyhow!("MiniStack has not stopped in order: {losses}")),
+    }
+}
+
+/// The process writes this file when it begins to serve, and removes it after a stop that has lost nothing.
+fn losses_file(folder: &DataFolder) -> PathBuf {
+    folder.ministack_folder().join(BRIDGE).join("losses")
 }
 
 /// Whether an earlier start has saved anything.
 pub(crate) fn has_state(folder: &DataFolder) -> bool {
-    folder.ministack_folder().join(STATE).exists()
+    state_folder(folder).exists()
+}
+
+pub(crate) fn state_folder(folder: &DataFolder) -> PathBuf {
+    folder.ministack_folder().join(STATE)
 }
 
 pub(crate) fn how_to_install() -> String {
@@ -228,7 +284,7 @@ fn write_sources(home: &Path) -> std::io::Result<()> {
         .try_for_each(|(name, text)| fs::write(home.join(BRIDGE).join(name), text))
 }
 
-/// The environment of `MiniStack`, which its functions inherit.
+/// The environment of `MiniStack`. `bridge/runtimes.py` names the variables that its functions inherit.
 fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
     let service = &cluster.service;
     let address = cluster.regional.unwrap_or(cluster.first_address());
@@ -267,14 +323,13 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         .collect()
 }
 
-/// The line that the bridge reads first. A command line would show its secrets to other users, and variables to functions.
+/// The line that the bridge reads first. A command line would show its secret to other users, and variables to functions.
 fn settings(
     folder: &DataFolder,
     cluster: &Cluster,
     lifetime: Lifetime,
     runs_code: bool,
 ) -> Result<String, Failure> {
-    let key = cluster.credentials(folder)?.map(|it| it.key);
     let nodes = cluster.nodes.iter().map(|it| http::url(it.api, ""));
     let settings = json!({
         "version": VERSION,
@@ -282,11 +337,11 @@ fn settings(
         "secret": key_file::read_file(&folder.key_file())?.bridge_secret().expose(),
         "nodes": nodes.collect::<Vec<_>>(),
         "regional": cluster.regional.map(|it| http::url(it, "")),
-        "key": key.as_ref().map(|it| [&it.id, it.secret.expose()]),
         "withheld": if runs_code { &[][..] } else { &RUN_CODE },
         "lock": folder.ministack_lock(),
+        "losses": losses_file(folder),
         "is_detached": lifetime == Lifetime::Detached,
-        "state": (!cluster.temporary).then(|| folder.ministack_folder().join(STATE)),
+        "state": (!cluster.temporary).then(|| state_folder(folder)),
     });
     Ok(format!("{settings}\n"))
 }

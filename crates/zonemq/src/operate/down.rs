@@ -25,8 +25,10 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
         ))
     })?;
     let running = folder.living(&cluster.nodes)?.len();
+    let has_ministack = ministack::is_running(&folder)?;
     if let Some(up) = folder.up_pid()? {
         launch::signal(up, Signal::SIGTERM)?;
+        ministack::until_ended(&folder).await?;
         if !launch::wait_until(UP_STOP_TIMEOUT, || Ok(folder.up_pid()? != Some(up))).await? {
             return Err(anyhow!("`zonemq up` (pid {up}) did not end").into());
         }
@@ -48,6 +50,9 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
             cluster.nodes.len(),
             folder.path().display()
         );
+    }
+    if has_ministack {
+        ministack::check_stop(&folder)?;
     }
     Ok(())
 }

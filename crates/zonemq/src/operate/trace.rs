@@ -283,7 +283,8 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     let life = traces.flat_map(|it| &it.life);
     let has_events = life.clone().next().is_some();
-    let for_endpoints = if life.clone().any(|it| it.event == "queued") {
+    let is_for_endpoint = |it: &TimelineEvent| it.says.starts_with("queued for the HTTP endpoint");
+    let for_endpoints = if life.clone().any(is_for_endpoint) {
         " The console's page of the topic shows what HTTP endpoints have taken."
     } else {
         ""

@@ -234,14 +234,14 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         () = &mut orphaned => Ok(None),
     };
     let Ok(Some(triggers)) = ready else {
-        others.stop().await?;
+        let saved = others.stop().await;
         children.give_up(&folder, &cluster).await?;
         if let Some(temporary) = temporary.filter(|_| ready.is_err()) {
             keep_logs(&folder, &cluster).context("the temporary folder was not removed")?;
             // The error message contains its path.
             let _ = temporary.keep();
         }
-        return ready.map(drop);
+        return ready.and(saved.map_err(Failure::from));
     };
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // Programs expect a single line.
@@ -263,8 +263,8 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     if let Some(triggers) = triggers {
         triggers.stop_soon().await;
     }
-    others.stop().await?;
-    stop_all(&folder, &cluster).await.and(result)
+    let saved = others.stop().await.map_err(Failure::from);
+    stop_all(&folder, &cluster).await.and(result).and(saved)
 }
 
 async fn print_ready(
@@ -387,7 +387,7 @@ async fn prepare_cluster(
         (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
     if other_services.starts_ministack() {
-        other_services::check_installation(args.temporary)?;
+        other_services::check(&service, args.temporary)?;
     }
     // Only now, so that a wrong option deletes nothing.
     if let Some(old) = existing.filter(|_| args.fresh) {

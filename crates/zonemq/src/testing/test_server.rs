@@ -80,7 +80,8 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
             service.topics.default_to_private_networks();
         }
     }
-    let other_services = if image::replaces_localstack() {
+    // `MiniStack` checks no signatures.
+    let other_services = if image::replaces_localstack() && service.auth != Some(Auth::On) {
         services::with_variable(args.other_services)
     } else {
         args.other_services

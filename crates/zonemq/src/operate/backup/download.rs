@@ -18,6 +18,7 @@ use crate::client::status::best_node;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 use crate::http::{cause, forbidden, no_response};
+use crate::local::ministack;
 use crate::options::ClusterArgs;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
@@ -108,6 +109,20 @@ fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>,
     }
     if summary.header.needs_kms_keys {
         sentences.push("Also keep the file that the nodes name with --kms-keys.".to_owned());
+    }
+    if let Some(folder) = cluster.local_folder()?
+        && let Some(local) = folder.load()?
+        && (local.other_services.other_services.is_some() || ministack::has_state(&folder))
+    {
+        let mut sentence = "It has only queues and topics, and no tables, objects or other data of --other-services.".to_owned();
+        if ministack::has_state(&folder) {
+            let state = ministack::state_folder(&folder);
+            sentence = format!(
+                "{sentence} To keep those, copy {} after `zonemq down`.",
+                state.display()
+            );
+        }
+        sentences.push(sentence);
     }
     if summary.plain_bodies > 0 {
         let count = HumanCount(summary.plain_bodies);

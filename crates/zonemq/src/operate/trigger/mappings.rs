@@ -1,4 +1,5 @@
-//! Runs a trigger for each event source mapping that `MiniStack` has for a queue.
+//! Runs a trigger for each event source mapping that `MiniStack` has for a queue. The bridge also lists the queue with the
+//! asynchronous calls of a function as such a mapping.
 //!
 //! A long poll names the mappings that are served, and returns when others are enabled. The bridge holds back its response
 //! to a client that disables a mapping until a poll no longer names it. So a mapping must be named for as long as its
@@ -37,8 +38,6 @@ struct Enabled {
     window: u64,
     partial_failures: bool,
     concurrency: usize,
-    /// `MiniStack` enforces it. A change starts a new trigger, which reads the queue's visibility timeout again.
-    timeout: u64,
 }
 
 /// The triggers of `MiniStack`. They stop if this is dropped.

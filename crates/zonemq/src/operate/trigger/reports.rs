@@ -1,4 +1,4 @@
-//! Keeps the state of each function and its failed calls, and posts them to the nodes, for the console and `trace`.
+//! Keeps the state of each function and the ends of its calls, and posts them to the nodes, for the console and `trace`.
 //! Deliveries never wait for a post, and go on if nodes refuse it.
 
 use std::collections::VecDeque;
@@ -8,7 +8,9 @@ use ::http::Method;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_admin::functions::{FUNCTIONS_PATH, FailedCall, FunctionReport, FunctionState};
+use zonemq_admin::functions::{
+    CallEnd, FUNCTIONS_PATH, FunctionReport, FunctionState, ReportedCall,
+};
 use zonemq_trigger::{Notice, one_line};
 
 use crate::http::Client;
@@ -28,8 +30,8 @@ const MAX_WAITING_BYTES: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     functions: Vec<Function>,
-    /// Failed calls that no node knows yet, each with its time and its size.
-    waiting: VecDeque<(FailedCall, Instant, usize)>,
+    /// Calls that no node knows yet, each with its time and its size.
+    waiting: VecDeque<(ReportedCall, Instant, usize)>,
     waiting_bytes: usize,
     /// Calls that were before those.
     gone: usize,
@@ -67,13 +69,23 @@ impl Reports {
     /// Takes note of what the trigger of the function at this position has told.
     pub(super) fn note(&mut self, at: usize, notice: &Notice) {
         let function = &mut self.functions[at];
-        let (ids, ended, reason) = match notice {
+        let (ids, ended, end, reason) = match notice {
             Notice::BatchFailed {
                 failed, at, reason, ..
-            } => (failed.clone(), at, reason),
+            } => (failed.clone(), at, CallEnd::Failed, Some(reason)),
             Notice::AttemptFailed {
-                copy, at, reason, ..
-            } => (vec![copy.clone()], at, reason),
+                id,
+                copy,
+                at,
+                kept_in,
+                reason,
+                ..
+            } => {
+                let end = kept_in.clone().map_or(CallEnd::Failed, CallEnd::KeptIn);
+                (vec![copy.clone(), id.clone()], at, end, Some(reason))
+            }
+            Notice::Handled { id, at } => (vec![id.clone()], at, CallEnd::Handled, None),
+            Notice::Filtered { ids, at } => (ids.clone(), at, CallEnd::Filtered, None),
             Notice::Paused(reason) | Notice::StoppedInPause(reason) => {
                 return function.state.paused = Some(one_line(reason));
             }
@@ -81,18 +93,28 @@ impl Reports {
             Notice::Recovered => return function.state.failing = None,
             _ => return,
         };
-        let error = one_line(reason);
-        let is_dropped = matches!(notice, Notice::AttemptFailed { retry_in: None, .. });
-        function.state.failed_calls += 1;
-        function.last_failure = Some(Instant::from_std(*ended));
-        function.dropped += u64::from(is_dropped);
-        function.last_error.clone_from(&error);
-        function.state.failing = Some(error.clone());
-        let call = FailedCall {
+        let error = reason.map(|it| one_line(it));
+        let is_dropped = matches!(
+            notice,
+            Notice::AttemptFailed {
+                retry_in: None,
+                kept_in: None,
+                ..
+            }
+        );
+        if let Some(error) = &error {
+            function.state.failed_calls += 1;
+            function.last_failure = Some(Instant::from_std(*ended));
+            function.dropped += u64::from(is_dropped);
+            function.last_error.clone_from(error);
+            function.state.failing = Some(error.clone());
+        }
+        let call = ReportedCall {
             function: function.state.name.clone(),
             queue_arn: function.state.queue_arn.clone(),
             message_ids: ids,
-            error,
+            end,
+            error: error.unwrap_or_default(),
             is_dropped,
             millis_ago: 0,
         };
@@ -116,13 +138,13 @@ impl Reports {
     }
 
     fn report(&self) -> FunctionReport {
-        let calls = self.waiting.iter().map(|(call, at, _)| FailedCall {
+        let calls = self.waiting.iter().map(|(call, at, _)| ReportedCall {
             millis_ago: u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX),
             ..call.clone()
         });
         FunctionReport {
             functions: self.states(),
-            failed_calls: calls.collect(),
+            calls: calls.collect(),
         }
     }
 
@@ -160,7 +182,7 @@ impl Reports {
     }
 }
 
-/// Posts the states to all nodes, so that each console has them, and each failed call to one, so that a trace has it once.
+/// Posts the states to all nodes, so that each console has them, and each call to one, so that a trace has it once.
 pub(super) struct Poster {
     client: Client,
     nodes: Vec<Target>,
@@ -225,7 +247,7 @@ impl Poster {
         // A report has only texts and numbers.
         let json = |report: &FunctionReport| serde_json::to_string(report).unwrap_or_default();
         let mut whole = json(&report);
-        report.failed_calls.clear();
+        report.calls.clear();
         let keeper = self.nodes.iter().position(|it| it.has_taken_last_post);
         let mut posts = JoinSet::new();
         for (at, node) in self.nodes.iter().enumerate() {

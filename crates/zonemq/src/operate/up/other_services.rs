@@ -17,6 +17,8 @@ use crate::local::launch::Lifetime;
 use crate::local::ministack::{self, Launch};
 use crate::operate::trigger::mappings::Mappings;
 use crate::operate::trigger::running::local_connection;
+use crate::options::Auth;
+use crate::options::service::ServiceArgs;
 use crate::terminal::output::{error_text, print_error};
 
 /// A container of another emulator can take minutes to start.
@@ -25,8 +27,14 @@ const REPORT_WAIT_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const QUEUES_ALONE: &str = "`--other-services none` starts the queues alone";
 
-/// Fails if `MiniStack` is missing.
-pub(super) fn check_installation(is_temporary: bool) -> Result<(), Failure> {
+/// Fails if `MiniStack` is missing, or must not run with these settings.
+pub(super) fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(), Failure> {
+    if service.auth == Some(Auth::On) {
+        return Err(Failure::Usage(format!(
+            "MiniStack cannot run while clients must sign, as with --auth on or `up --listen`: it checks no signatures, so \
+             each of its callers could use all queues. Add --auth off to accept that. {QUEUES_ALONE}"
+        )));
+    }
     let python = ministack::python().map_err(|why| with_way_out(why, is_temporary));
     python.map(drop)
 }
@@ -148,13 +156,17 @@ impl OtherServices {
         }
     }
 
-    /// Call this before the nodes stop, which take the last events.
+    /// Call this before the nodes stop, which take the last events. Fails if `MiniStack` has lost something.
     pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
         self.stop_triggers().await;
-        if !self.is_temporary {
+        let is_saving = !self.is_temporary && ministack::is_running(&self.folder)?;
+        if is_saving {
             ministack::stop(&self.folder).await?;
         }
         self.process.shutdown().await;
+        if is_saving {
+            ministack::check_stop(&self.folder)?;
+        }
         Ok(())
     }
 }

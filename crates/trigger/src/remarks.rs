@@ -1,0 +1,67 @@
+//! What the bridge to `MiniStack` says about a call, in a header beside the response of the function. Pure.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use crate::event::Record;
+
+/// Its value is [`Remarks`] in JSON. Only a trusted server may send it, because it deletes messages.
+pub(crate) const HEADER: &str = "x-zonemq-remarks";
+/// The waits of Lambda after the first and the second failure of an asynchronous call.
+const RETRY_SECONDS: [u64; 2] = [60, 120];
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Remarks {
+    /// The positions of the records that match no filter, in ascending order. The function has not seen them.
+    filtered: Vec<usize>,
+    /// Present if the only record is an asynchronous call.
+    pub(crate) attempt: Option<Attempt>,
+}
+
+/// An attempt of an asynchronous call, and what follows if it has failed.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Attempt {
+    /// The id that the publisher was told, or else that of the message in the queue.
+    pub(crate) id: String,
+    /// Counted from 1.
+    pub(crate) number: u32,
+    /// `None` after the last attempt.
+    retry_seconds: Option<u64>,
+    /// The destination or dead-letter queue that has the call after its last attempt.
+    pub(crate) kept_in: Option<String>,
+}
+
+impl Remarks {
+    /// Splits the records of the call into those that the function has got, and those that a filter has dropped.
+    pub(crate) fn split<T>(&self, records: impl Iterator<Item = T>) -> [Vec<T>; 2] {
+        let mut parts = [Vec::new(), Vec::new()];
+        for (at, record) in records.enumerate() {
+            parts[usize::from(self.filtered.binary_search(&at).is_ok())].push(record);
+        }
+        parts
+    }
+}
+
+impl Attempt {
+    /// That of a topic's message for a function outside of `MiniStack`, which has the retries of Lambda.
+    pub(crate) fn of_topic(record: &Record) -> Attempt {
+        Attempt {
+            id: record.id.clone(),
+            number: record.receive_count,
+            retry_seconds: retry_seconds(record.receive_count),
+            kept_in: None,
+        }
+    }
+
+    pub(crate) fn retry_in(&self) -> Option<Duration> {
+        self.retry_seconds.map(Duration::from_secs)
+    }
+}
+
+/// The time until a topic's message is tried again after this attempt, counted from 1. `None` after the last one.
+fn retry_seconds(attempt: u32) -> Option<u64> {
+    let failures_before = usize::try_from(attempt.saturating_sub(1)).ok()?;
+    RETRY_SECONDS.get(failures_before).copied()
+}

@@ -1,0 +1,198 @@
+"""The queues in which asynchronous calls wait, as in Lambda: `lambda-async-NAME` for each function.
+
+The first call creates the queue, and only the deletion of its function or a reset deletes it. A
+trigger serves it like the queue of a mapping. A message of a topic and a call of `Invoke` are
+acknowledged once their call is in that queue.
+"""
+
+import asyncio
+import base64
+import contextlib
+import functools
+import json
+import time
+import uuid
+import zlib
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from typing import Any, NamedTuple
+
+from ministack.core.responses import error_response_json
+
+from client import (
+    Call,
+    Json,
+    RefusedError,
+    Scope,
+    UnavailableError,
+    Zonemq,
+    name_in,
+    unless_missing,
+    url_of_queue,
+)
+from functions import find, unqualified
+from gate import Response
+from outbox import Outbox, receipts
+from patches import Patches, imported_service, service
+from stacks import PROVISIONERS
+
+PREFIX = "lambda-async-"
+# The limits of SQS, and its default for the visibility timeout.
+MAX_MESSAGE_BYTES = 1 << 20
+RETENTION_SECONDS = 14 * 24 * 3600
+VISIBILITY_SECONDS = 30
+ATTRIBUTES = {"MessageRetentionPeriod": str(RETENTION_SECONDS)}
+# Each call is a process.
+MAPPING = {"Enabled": True, "BatchSize": 1, "ScalingConfig": {"MaximumConcurrency": 8}}
+NOT_STORED = "zonemq has not stored the call"
+
+
+class AsyncCall(NamedTuple):
+    """A message in such a queue. It is stored data, so a new field needs a default."""
+
+    function: str
+    event: Any
+    time: float
+    request_id: str
+    # The number of functions that have called each other, by which MiniStack ends a loop.
+    depth: int
+    # The id that the publisher of a topic's message was told.
+    published_id: str | None
+
+    def packed(self) -> str:
+        """JSON, unless that is too large: an event can fill a message, and escapes add to it."""
+        text = json.dumps(self._asdict())
+        if len(text) > MAX_MESSAGE_BYTES:
+            plain = json.dumps(self._asdict(), ensure_ascii=False).encode(errors="surrogatepass")
+            text = "z" + base64.b85encode(zlib.compress(plain)).decode()
+        if len(text) > MAX_MESSAGE_BYTES:
+            raise RefusedError("RequestTooLargeException", "The event exceeds 1 MiB", 413)
+        return text
+
+    @staticmethod
+    def unpacked(body: str) -> "AsyncCall":
+        text = zlib.decompress(base64.b85decode(body[1:])) if body.startswith("z") else body
+        return AsyncCall(**json.loads(text))
+
+
+def queue_of(function: str) -> str:
+    _, partition, _, region, account, _, name, *_ = function.split(":")
+    return f"arn:{partition}:sqs:{region}:{account}:{PREFIX}{name}"
+
+
+def topic_event(subscription: str, envelope: Json) -> Json:
+    """The event of SNS, from the envelope that an HTTP endpoint gets."""
+    for name in ("SigningCert", "Unsubscribe"):
+        envelope[f"{name}Url"] = envelope.pop(f"{name}URL", None)
+    envelope.setdefault("Subject", None)
+    for attribute in envelope.setdefault("MessageAttributes", {}).values():
+        if attribute["Type"] == "String.Array" or attribute["Type"].startswith("Number"):
+            attribute["Type"] = "String"
+    record = {"EventSource": "aws:sns", "EventVersion": "1.0", "EventSubscriptionArn": subscription}
+    return {"Records": [record | {"Sns": envelope}]}
+
+
+async def are_stored(calls: list[Future[bool]]) -> bool:
+    return all(await asyncio.gather(*map(asyncio.wrap_future, calls)))
+
+
+class CallQueues:
+    def __init__(self, patches: Patches, zonemq: Zonemq, outbox: Outbox) -> None:
+        self._zonemq, self._outbox = zonemq, outbox
+        # A mapping for each queue that exists, by its ARN, which is also its id. No API shows it.
+        self.mappings: dict[str, Json] = {}
+        patches.replace("services.lambda_svc", "invoke_async_with_retry")(
+            lambda _, it, event, **named: self.post(it["config"]["FunctionArn"], event, **named)
+        )
+        patches.replace("services.lambda_svc", "_invoke")(self._invoke)
+        for name in ("_delete_function", "reset"):
+            patches.replace("services.lambda_svc", name)(self._deleting_functions)
+        patches.replace(PROVISIONERS, "_delete_resource")(self._deleting_functions)
+
+    def post(
+        self, function: str, event: Any, request_id: str = "", published_id: str | None = None
+    ) -> None:
+        """Returns at once."""
+        queue, depth = queue_of(function), service("lambda_svc")._invoke_depth.get()
+        call = AsyncCall(
+            function, event, time.time(), request_id or str(uuid.uuid4()), depth, published_id
+        )
+        message = {"QueueUrl": url_of_queue(queue), "MessageBody": call.packed()}
+        sender = functools.partial(self._send, unqualified(function))
+        self._outbox.post(queue, Call(Scope.of(queue), "sqs", "send_message", message), sender)
+
+    async def notify(self, arn: str, headers: Json, body: bytes) -> Response:
+        """A node posts a message of a topic, and keeps it until this succeeds."""
+        if headers.get("x-amz-sns-message-type") != "Notification":
+            return Response.of(200, {})
+        if not find(arn):
+            return Response.of(404, {"message": f"there is no function {arn}"})
+        event = topic_event(headers["x-amz-sns-subscription-arn"], envelope := json.loads(body))
+        try:
+            with receipts() as calls:
+                self.post(arn, event, published_id=envelope["MessageId"])
+        except RefusedError as error:
+            return Response.of(error.status, {"message": str(error)})
+        return Response.of(202, {}) if await are_stored(calls) else Response.of(503, NOT_STORED)
+
+    async def _invoke(self, invoke: Callable[..., Awaitable[Any]], *call: Any, **named: Any) -> Any:
+        try:
+            with receipts() as calls:
+                response = await invoke(*call, **named)
+        except RefusedError as error:
+            return error_response_json(error.code, str(error), error.status)
+        is_done = response[0] != 202 or await are_stored(calls)
+        return response if is_done else error_response_json("ServiceException", NOT_STORED, 500)
+
+    def _send(self, function: str, call: Call) -> Json:
+        if (queue := queue_of(function)) in self.mappings:
+            with unless_missing():
+                return self._zonemq.attempt(call)
+        if not find(function):
+            return {}
+        named = {"QueueName": name_in(queue), "Attributes": ATTRIBUTES}
+        try:
+            self._zonemq.attempt(Call(call.scope, "sqs", "create_queue", named))
+        except RefusedError as error:
+            if error.kind == "QueueDeletedRecently":
+                raise UnavailableError(str(error)) from error
+            if error.kind != "QueueNameExists":
+                raise
+        self._add(function)
+        return self._zonemq.attempt(call)
+
+    def _add(self, function: str) -> None:
+        queue = queue_of(function)
+        ends = {"UUID": queue, "EventSourceArn": queue, "FunctionArn": function}
+        self.mappings.setdefault(queue, MAPPING | ends)
+
+    def resume(self) -> None:
+        """Finds the queues of an earlier start. zonemq knows them even after a crash."""
+        lambda_svc = imported_service("lambda_svc")
+        records = lambda_svc._functions.all_values() if lambda_svc else []
+        names_in = functools.cache(self._names_in)
+        for arn in (it["config"]["FunctionArn"] for it in records):
+            if name_in(queue_of(arn)) in names_in(Scope.of(arn)):
+                self._add(arn)
+
+    def _names_in(self, scope: Scope) -> set[str]:
+        asked = {"at": scope, "QueueNamePrefix": PREFIX, "MaxResults": 1000}
+        while True:
+            with contextlib.suppress(UnavailableError):
+                urls = self._zonemq.pages("sqs", "list_queues", "QueueUrls", **asked)
+                return set(map(name_in, urls))
+
+    def _deleting_functions(self, delete: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        """Only a function that this very call has deleted loses its queue."""
+        existing = [it for it in list(self.mappings.values()) if find(it["FunctionArn"])]
+        result = delete(*arguments, **named)
+        self.delete([it["UUID"] for it in existing if not find(it["FunctionArn"])])
+        return result
+
+    def delete(self, queues: list[str]) -> None:
+        for queue in queues:
+            self.mappings.pop(queue, None)
+            with contextlib.suppress(RefusedError, UnavailableError):
+                self._zonemq.call(
+                    "sqs", "delete_queue", Scope.of(queue), QueueUrl=url_of_queue(queue)
+                )

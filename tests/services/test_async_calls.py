@@ -1,0 +1,257 @@
+"""Each asynchronous call waits in a queue of zonemq until it has an outcome."""
+
+import base64
+import concurrent.futures
+import contextlib
+import json
+import os
+import signal
+import socket
+import sys
+import urllib.request
+
+import pytest
+from application import WITH_MINISTACK, eventually, resource, under_with
+from botocore.exceptions import ClientError
+
+QUEUE = "lambda-async-reader"
+# It sends its event to `started`, waits while a file exists, and then sends it to `seen`.
+HELD = """
+import boto3, json, os, time
+sqs = boto3.client("sqs")
+def handler(event, context):
+    text = event["Records"][0]["Sns"]["Message"] if isinstance(event, dict) else json.dumps(event)
+    sqs.send_message(QueueUrl="http://localhost/000000000000/started", MessageBody=text)
+    while os.path.exists(os.environ["HOLD"]):
+        time.sleep(0.05)
+    sqs.send_message(QueueUrl="http://localhost/000000000000/seen", MessageBody=text)
+"""
+
+
+@pytest.fixture
+def hold(tmp_path):
+    (file := tmp_path / "hold").touch()
+    return file
+
+
+def held_function(app, hold, **settings):
+    app.queue("started")
+    app.queue("seen")
+    return app.function("reader", HELD, Environment={"Variables": {"HOLD": str(hold)}}, **settings)
+
+
+def topic_of(app, function):
+    topic = app.sns.create_topic(Name="news")["TopicArn"]
+    app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+    return topic
+
+
+def call(app, event, function="reader"):
+    payload = json.dumps(event, ensure_ascii=False).encode()
+    app.functions.invoke(FunctionName=function, InvocationType="Event", Payload=payload)
+
+
+def advance_clock(app, seconds):
+    body, kind = json.dumps({"millis": seconds * 1000}), {"Content-Type": "application/json"}
+    request = urllib.request.Request(f"{app.endpoint}/admin/clock/advance", body.encode(), kind)
+    urllib.request.urlopen(request).close()
+
+
+def configure(app, qualifier="$LATEST", outcome="OnFailure", **settings):
+    destination = {outcome: {"Destination": app.queue("results")}}
+    app.functions.put_function_event_invoke_config(
+        FunctionName="reader", Qualifier=qualifier, DestinationConfig=destination, **settings
+    )
+
+
+@pytest.mark.parametrize("end", ["down", "crash"])
+def test_open_and_waiting_calls_outlast_the_end_of_all_processes_without_a_retry(
+    cluster, hold, end
+):
+    app = cluster.up(*WITH_MINISTACK)
+    topic = topic_of(app, held_function(app, hold, Timeout=900))
+    configure(app, MaximumRetryAttempts=0)
+    cluster.until_saved("MaximumRetryAttempts")
+    for number in range(6):
+        app.sns.publish(TopicArn=topic, Message=str(number))
+        call(app, 6 + number)
+    assert len(app.events_in("started", 8)) == 8
+    if end == "crash":
+        cluster.crash()
+    else:
+        assert cluster.run("down")[0] == 0
+    hold.unlink()
+    app = cluster.up()
+    assert set(app.events_in("seen", 12)) == set(range(12)) and app.take("results") == []
+
+
+def test_a_message_waits_for_its_function_while_ministack_is_away_for_hours(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.queue("seen")
+    topic = topic_of(app, app.function("reader"))
+    app = cluster.restart()
+    os.kill(int((cluster.data / "ministack.pid").read_text()), signal.SIGKILL)
+    host, port = json.loads((cluster.data / "cluster.json").read_text())["other_services"].split(
+        ":"
+    )
+    attempts = []
+
+    def take_port():
+        with contextlib.suppress(OSError):
+            return socket.create_server((host, int(port)))
+
+    def fail_for_a_minute():
+        with contextlib.ExitStack() as stack, contextlib.suppress(TimeoutError):
+            attempts.append(b"/function/" in stack.enter_context(away.accept()[0]).recv(1 << 16))
+            advance_clock(app, 60)
+        advance_clock(app, 20)
+        return sum(attempts)
+
+    # In its place, this server counts the attempts. An HTTP endpoint would get a hundred at most.
+    with eventually(take_port) as away:
+        away.settimeout(0.05)
+        app.sns.publish(TopicArn=topic, Message="17")
+        for count in range(200):
+            eventually(lambda count=count: fail_for_a_minute() > count)
+    assert [it["Sns"]["Message"] for it in cluster.restart().events_in("seen")] == ["17"]
+
+
+def test_a_call_that_outlasts_the_visibility_timeout_of_its_queue_runs_once(app, hold):
+    held_function(app, hold, Timeout=900)
+    call(app, 17)
+    assert app.events_in("started") == [17]
+    assert app.take("started", 20) == app.take("started", 15) == []
+    hold.unlink()
+    assert app.events_in("seen") == [17]
+    eventually(lambda: app.is_empty(QUEUE))
+
+
+def test_calls_wait_for_a_throttled_function_and_use_no_attempt(app, hold):
+    topic = topic_of(app, held_function(app, hold))
+    configure(app, MaximumRetryAttempts=0)
+    app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(app.functions.invoke, FunctionName="reader", Payload="12")
+        assert app.events_in("started") == [12]
+        for number in range(12):
+            app.sns.publish(TopicArn=topic, Message=str(number))
+        eventually(lambda: QUEUE in app.names() and app.in_flight(QUEUE))
+        assert app.take("started") == []
+        hold.unlink()
+    assert sorted(app.events_in("seen", 13)) == list(range(13)) and app.take("results") == []
+
+
+def test_the_reserved_concurrency_of_a_template_applies_until_it_is_removed(app):
+    def reader(**more):
+        settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+        code = {"ZipFile": "def handler(event, context): return event"}
+        return {
+            "F": resource("Lambda::Function", FunctionName="reader", Code=code, **settings, **more)
+        }
+
+    app.deploy(reader(ReservedConcurrentExecutions=0))
+    configure(app, outcome="OnSuccess")
+    call(app, 17)
+    assert app.take("results") == [] and not app.is_empty(QUEUE)
+    app.deploy(reader(), "update")
+    assert [it["responsePayload"] for it in app.events_in("results")] == [17]
+    app.destroy()
+    assert app.names() == ["results"]
+
+
+def test_a_call_that_is_older_than_its_function_allows_is_not_run(server, app, hold):
+    held_function(app, hold)
+    configure(app, MaximumEventAgeInSeconds=60)
+    app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=0)
+    call(app, 17)
+    (stored,) = app.take(QUEUE)
+    app.send(QUEUE, json.dumps(stored | {"time": stored["time"] - 60}))
+    app.functions.delete_function_concurrency(FunctionName="reader")
+    (failure,) = app.events_in("results")
+    assert failure["requestContext"]["condition"] == "EventAgeExceeded"
+    assert app.take("started") == []
+
+
+def test_the_story_of_a_published_message_has_its_function_and_each_call(app):
+    code = """
+calls = []
+def handler(event, context):
+    calls.append(text := event["Records"][0]["Sns"]["Message"])
+    if text == "never" or calls.count(text) == 1:
+        raise ValueError(f"no card {calls.count(text)}")
+"""
+    topic = topic_of(app, app.function("reader", code))
+    app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=1)
+    configure(app, MaximumRetryAttempts=1)
+    later, never = (
+        app.sns.publish(TopicArn=topic, Message=it)["MessageId"] for it in ("later", "never")
+    )
+    ends = {
+        later: "handled by the function reader",
+        never: "reader for the last time, and sent to results: ValueError: no card 2",
+    }
+    for message, end in ends.items():
+        eventually(lambda message=message, end=end: end in app.story(message))
+        story = app.story(message)
+        first = story.index("failed in the function reader: ValueError: no card 1")
+        assert story.index("queued for the function reader") < first < story.index(end)
+        assert "HTTP" not in story
+
+
+def test_an_alias_runs_its_version_with_its_own_settings(app):
+    app.function("reader", "def handler(event, context): raise KeyError(context.function_version)")
+    version = app.functions.publish_version(FunctionName="reader")["Version"]
+    alias = app.functions.create_alias(FunctionName="reader", Name="live", FunctionVersion=version)
+    configure(app, "live", MaximumRetryAttempts=0)
+    call(app, 17, "reader:live")
+    app.sns.publish(TopicArn=topic_of(app, alias["AliasArn"]), Message="17")
+    app.events.put_rule(Name="orders", EventPattern='{"source": ["shop"]}')
+    app.events.put_targets(Rule="orders", Targets=[{"Id": "1", "Arn": alias["AliasArn"]}])
+    app.events.put_events(Entries=[{"Source": "shop", "DetailType": "order", "Detail": "{}"}])
+    errors = [it["responsePayload"]["errorMessage"] for it in app.events_in("results", 3)]
+    assert errors == [repr(version)] * 3
+
+
+def test_a_large_event_arrives_whole_or_is_refused(app):
+    app.function("reader", "def handler(event, context): return len(event)")
+    configure(app, outcome="OnSuccess")
+    call(app, event := "\U0001f45f" * 150_000)
+    (result,) = app.events_in("results")
+    assert (result["requestPayload"], result["responsePayload"]) == (event, 150_000)
+    with pytest.raises(ClientError, match="RequestTooLarge"):
+        call(app, base64.b85encode(os.urandom(838_800)).decode())
+
+
+def test_the_queue_comes_back_after_its_deletion_or_a_reset_and_goes_with_its_function(server, app):
+    app.function("reader", "def handler(event, context): pass")
+    for remove in (object, lambda: app.sqs.delete_queue(QueueUrl=app.url(QUEUE)), server.reset):
+        remove()
+        configure(app, outcome="OnSuccess")
+        call(app, 17)
+        assert [it["requestPayload"] for it in app.events_in("results")] == [17]
+    app.functions.delete_function(FunctionName="reader")
+    assert app.names() == ["results"]
+
+
+def test_a_message_that_is_no_call_stays_in_the_queue(app):
+    app.function("reader", "def handler(event, context): pass")
+    call(app, 17)
+    eventually(lambda: app.is_empty(QUEUE))
+    (message,) = app.send(QUEUE, "zebra")
+    eventually(lambda: "the message is no call" in app.story(message))
+    assert "deleted" not in app.story(message)
+
+
+def test_the_account_of_a_scenario_counts_a_call_once():
+    script = """
+import os
+from application import Application, eventually
+app = Application(os.environ["AWS_ENDPOINT_URL"])
+topic = app.sns.create_topic(Name="news")["TopicArn"]
+function = app.function("reader", "def handler(event, context): pass")
+app.sns.subscribe(TopicArn=topic, Protocol="lambda", Endpoint=function)
+message = app.sns.publish(TopicArn=topic, Message="17")["MessageId"]
+eventually(lambda: "handled" in app.story(message))
+"""
+    code, printed = under_with(["--scenario", "zone-loss"], sys.executable, "-c", script)
+    assert code == 0 and "Messages delivered: 1. Delivered twice or more: 0." in printed, printed
