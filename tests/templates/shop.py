@@ -102,7 +102,7 @@ if __name__ == "__main__":
     # The test event of the bucket is handled before any request of SQS starts a scenario.
     mappings = shop.app.functions.list_event_source_mappings
     eventually(
-        lambda: "OK" in [it["LastProcessingResult"] for it in mappings()["EventSourceMappings"]]
+        lambda: "OK" in [it.get("LastProcessingResult") for it in mappings()["EventSourceMappings"]]
     )
     for number in range(count):
         shop.upload(str(number))
