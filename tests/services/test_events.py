@@ -164,6 +164,21 @@ def test_a_pipe_sends_the_changes_of_a_table_that_match_its_filter(app):
     assert [it["eventName"] for it in app.events_in("work.fifo")] == ["REMOVE"]
 
 
+def test_a_pipe_reaches_a_queue_through_a_bus(app):
+    rule(app, app.queue("work"))
+    event = {"Source": "shop", "DetailType": "order"}
+    app.pipes.create_pipe(
+        Name="orders",
+        RoleArn=app.role,
+        Source=app.table("orders", has_stream=True),
+        SourceParameters={"DynamoDBStreamParameters": {"StartingPosition": "TRIM_HORIZON"}},
+        Target=app.events.describe_event_bus()["Arn"],
+        TargetParameters={"EventBridgeEventBusParameters": event},
+    )
+    app.dynamodb.put_item(TableName="orders", Item={"id": {"S": "17"}})
+    assert [it["detail"]["eventName"] for it in app.events_in("work")] == ["INSERT"]
+
+
 @pytest.mark.parametrize("service", ["sqs", "sns"])
 def test_a_rest_api_sends_its_request_to_a_queue_or_topic(app, service):
     topic = app.topic_for("work")

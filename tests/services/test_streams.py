@@ -61,6 +61,13 @@ def test_a_failed_record_comes_again_up_to_the_limit_and_then_blocks_no_other(se
     assert "are given up" in server.new_warnings()[-1]
 
 
+def test_a_failed_record_is_given_up_when_it_is_too_old(server, app):
+    read(app, "reports", MaximumRecordAgeInSeconds=2)
+    (failure,) = app.events_in("failed")
+    assert failure["requestContext"]["condition"] == "MaxRecordAgeExceeded"
+    assert len(server.new_warnings()) == 1
+
+
 def test_without_a_limit_a_failed_record_comes_again_and_newer_ones_wait(server, app):
     mapping = read(app, "reports")
     batches = app.take("seen.fifo", 20)
