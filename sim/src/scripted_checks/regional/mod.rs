@@ -325,7 +325,9 @@ impl Region {
             ..LinkRule::default()
         };
         self.operator.set_links(&[node], slow);
-        self.operator.pass(10 * SECOND)?;
+        // The node's groups elect other leaders. Until these have measured its links, they try to hand their groups back,
+        // which stops them for seconds.
+        self.operator.pass(20 * SECOND)?;
         let receiver = self.wait(20)?;
         self.operator.pass(5 * SECOND)?;
         self.send_to_partitions(&others)?;
