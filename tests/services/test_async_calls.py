@@ -85,6 +85,19 @@ def test_open_and_waiting_calls_outlast_the_end_of_all_processes_without_a_retry
     assert set(app.events_in("seen", 12)) == set(range(12)) and app.take("results") == []
 
 
+def test_a_call_that_an_update_of_its_function_ends_runs_again_without_a_retry(cluster, hold):
+    app = cluster.up(*WITH_MINISTACK)
+    held_function(app, hold, Timeout=900)
+    configure(app, MaximumRetryAttempts=0)
+    call(app, 1)
+    assert app.events_in("started", 1) == [1]
+    variables = {"HOLD": f"{hold}-released"}
+    app.functions.update_function_configuration(
+        FunctionName="reader", Environment={"Variables": variables}
+    )
+    assert app.events_in("seen", 1) == [1] and app.take("results") == []
+
+
 def test_a_message_waits_for_its_function_while_ministack_is_away_for_hours(cluster):
     app = cluster.up(*WITH_MINISTACK)
     app.queue("seen")
