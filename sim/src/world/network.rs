@@ -56,7 +56,7 @@ impl SimNetwork {
             reset_on_drop: None,
             inner,
             gate: gates.map(|gates| gates.open((peer, self.me))),
-            is_between_nodes: port == FIRST_PEER_PORT,
+            port,
             is_opener: false,
             fabric: self.fabric.clone(),
             me: self.me,
@@ -176,7 +176,8 @@ pub(crate) struct SimStream {
     fabric: Fabric,
     me: IpAddr,
     peer: IpAddr,
-    is_between_nodes: bool,
+    /// The port of the listener.
+    port: u16,
     /// Whether this end has opened the connection, and so reads replies.
     is_opener: bool,
     /// Received data in order, with the time from which it may be read.
@@ -269,7 +270,7 @@ impl SimStream {
     /// Whether a connection between nodes is on a link that refuses them, or has a gate and has lost packets on a link
     /// that works again.
     fn is_reset(&self, reader: &Waker) -> bool {
-        if !self.is_between_nodes {
+        if self.port != FIRST_PEER_PORT {
             return false;
         }
         let mut state = self.fabric.state.lock();
