@@ -51,7 +51,7 @@ pub struct ReportedCall {
     pub millis_ago: u64,
 }
 
-/// What has become of the messages of a call.
+/// The outcomes of the messages of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CallEnd {

@@ -1,4 +1,4 @@
-//! What the bridge to `MiniStack` says about a call, in a header beside the response of the function. Pure.
+//! The remarks of the bridge to `MiniStack` about a call, in a header beside the response of the function. Pure.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ impl Remarks {
 }
 
 impl Attempt {
-    /// That of a topic's message for a function outside of `MiniStack`, which has the retries of Lambda.
+    /// The attempt of a topic's message for a function outside of `MiniStack`, which has the retries of Lambda.
     pub(crate) fn of_topic(record: &Record) -> Attempt {
         Attempt {
             id: record.id.clone(),

@@ -1,4 +1,4 @@
-//! What an RPC client has learned about its peer from its connections: whether it answers, how fast, and its clock.
+//! The state of a peer as one RPC client sees it: whether it answers, its round trips, and its clock.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
