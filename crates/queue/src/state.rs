@@ -387,6 +387,9 @@ impl State {
         if is_new_feature(RulesVersion::supports_partitions) {
             self.policies_without_partitions = existing();
         }
+        if is_new_feature(RulesVersion::guard_every_deny) {
+            self.guard_stored_denials();
+        }
         Outcome::Done
     }
 

@@ -26,7 +26,7 @@
 //! | 15 | time that the clock skips after a restart of all nodes does not count towards retention periods | 0.5.0 |
 //! | 16 | e-mail addresses can be subscribed, and stay pending; every node packs waiting messages, so they count with that size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
-//! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt | 0.8.0 |
+//! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt; every stored `Deny` of a queue applies to topics | 0.8.0 |
 //! | 19, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
@@ -86,6 +86,12 @@ impl RulesVersion {
     /// Whether every node keeps a send that a regional router may have repeated out of the partitions of a queue that is
     /// only now being spread. Before, the repeat has to outwait the lease of that first attempt.
     pub fn guard_first_attempts(self) -> bool {
+        self.0 >= 18
+    }
+
+    /// Whether every queue with a `Deny` is [guarded](crate::queues::withdrawn_grants). Before, a queue is guarded only
+    /// by a change of its policy.
+    pub(crate) fn guard_every_deny(self) -> bool {
         self.0 >= 18
     }
 

@@ -30,6 +30,23 @@ impl State {
         }
     }
 
+    /// Guards all queues and partitions of this group whose policies have a `Deny`.
+    pub(crate) fn guard_stored_denials(&mut self) {
+        let queues: Vec<_> = self.catalog.iter().map(|(it, _)| it.clone()).collect();
+        for queue in &queues {
+            self.guard_if_denying(queue);
+        }
+    }
+
+    /// Guards a queue whose stored policy has a `Deny`, if the rules do that.
+    pub(crate) fn guard_if_denying(&mut self, queue: &QueueKey) {
+        if self.cluster.rules.guard_every_deny()
+            && access_policy::has_deny(self.queue_policy(queue).flatten())
+        {
+            self.guarded_queues.get_or_default(queue);
+        }
+    }
+
     /// The withdrawn permissions of a queue. `None` if it is not guarded.
     pub fn withdrawn_grants(&self, queue: &QueueKey) -> Option<&WithdrawnGrants> {
         self.guarded_queues.get(queue).map(Arc::as_ref)

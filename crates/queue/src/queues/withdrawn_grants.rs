@@ -6,8 +6,8 @@
 //! policy. So it keeps the `Allow` statements that a change has removed. The leader evaluates them for each topic that
 //! delivers, and logs its [`Decisions`](crate::command::Decisions).
 //!
-//! A queue is *guarded* once a change of its policy, under rules 17 or later, has removed an `Allow` or left a `Deny`. Only
-//! guarded queues stop topics, so an upgrade alone stops none.
+//! Only *guarded* queues stop topics. A queue is guarded once a change of its policy, under rules 17 or later, has removed
+//! an `Allow` or left a `Deny`. From rules 18 on, a `Deny` that was stored earlier guards it too.
 //!
 //! The [glossary](crate#glossary) explains *rules*.
 

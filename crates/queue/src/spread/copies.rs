@@ -225,6 +225,8 @@ impl State {
         if changes_policy && self.is_home_of(queue) {
             self.note_policy_change(queue);
         }
+        // The home may have sent these settings before its own rules guarded the queue.
+        self.guard_if_denying(queue);
         if let Ok(partition) = self.maintained_partition(queue, context) {
             (partition.queue, partition.attributes) = (id, Arc::clone(attributes));
         } else {

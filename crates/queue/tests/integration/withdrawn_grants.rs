@@ -1,10 +1,14 @@
 //! Which changes of a policy make a queue guarded, and what it keeps of them.
 
 use serde_json::{Value, json};
+use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::Command;
 use zonemq_queue::queues::attributes::{AttributeChanges, Change};
 use zonemq_queue::testing::{LoggedState, create_queue, queue_key};
+use zonemq_queue::time::Millis;
+
+use crate::groups::Groups;
 
 fn with_queue(rules: RulesVersion) -> LoggedState {
     let mut logged = LoggedState::new(rules);
@@ -12,8 +16,12 @@ fn with_queue(rules: RulesVersion) -> LoggedState {
     logged
 }
 
-/// Sets a policy with these statements, each with its effect and its `Sid`.
 fn set(logged: &mut LoggedState, statements: &[(&str, &str)]) {
+    logged.execute(set_policy(statements)).unwrap();
+}
+
+/// Sets a policy with these statements, each with its effect and its `Sid`.
+fn set_policy(statements: &[(&str, &str)]) -> Command {
     let statements = statements.iter();
     let statements = statements.map(|(effect, sid)| json!({"Effect": effect, "Sid": sid}));
     let policy = json!({"Statement": statements.collect::<Vec<_>>()});
@@ -22,9 +30,7 @@ fn set(logged: &mut LoggedState, statements: &[(&str, &str)]) {
         ..AttributeChanges::default()
     });
     let queue = queue_key("q");
-    logged
-        .execute(Command::SetQueueAttributes { queue, changes })
-        .unwrap();
+    Command::SetQueueAttributes { queue, changes }
 }
 
 /// The `Sid` of each withdrawn statement. `None` if the queue is not guarded.
@@ -57,7 +63,7 @@ fn withdrawn_statements_outlast_later_changes_and_snapshots_but_not_their_queue(
 }
 
 #[test]
-fn upgrade_alone_guards_no_queue() {
+fn upgrade_to_rules_17_guards_no_queue() {
     let mut logged = with_queue(RulesVersion(16));
     set(&mut logged, &[("Allow", "a")]);
     set(&mut logged, &[("Deny", "b")]);
@@ -66,6 +72,41 @@ fn upgrade_alone_guards_no_queue() {
     assert_eq!(withdrawn(&logged), None);
     set(&mut logged, &[("Deny", "b")]);
     assert_eq!(withdrawn(&logged).as_deref(), Some(""));
+}
+
+#[test]
+fn rules_18_guard_a_stored_deny_in_every_partition_even_if_its_copy_arrives_later() {
+    for (effect, is_copied_before) in [("Deny", true), ("Deny", false), ("Allow", true)] {
+        let mut groups = Groups::new(RulesVersion(16), 3);
+        let home = groups.directory.group_of_queue(&queue_key("q"));
+        let mut sequence = 0;
+        let mut apply = |groups: &mut Groups, group, command| {
+            sequence += 1;
+            let (reply, _) = groups.apply(group, Millis(0), (sequence, 0), command);
+            reply.unwrap();
+        };
+        let spread = Command::Group(Box::new(GroupCommand::Spread(queue_key("q"))));
+        for command in [
+            create_queue(queue_key("q")),
+            set_policy(&[(effect, "a")]),
+            spread,
+        ] {
+            apply(&mut groups, home, command);
+        }
+        if is_copied_before {
+            groups.flush(Millis(0));
+        }
+        for group in groups.directory.clone().groups() {
+            for to in [17, 18].map(RulesVersion) {
+                assert_eq!(withdrawn(&groups.by_number[&group]), None);
+                apply(&mut groups, group, Command::RaiseRules { to });
+            }
+        }
+        groups.flush(Millis(0));
+        for logged in groups.by_number.values() {
+            assert_eq!(withdrawn(logged).is_some(), effect == "Deny");
+        }
+    }
 }
 
 #[test]
