@@ -7,6 +7,9 @@
 //! 1,000 bytes of work waiting, their tags are 1,000, 2,000 and 3,000. A request of 1,500 for queue B gets the tag
 //! 1,500, and passes two of them.
 //!
+//! The first request of a flow is placed near its start time instead, as in start-time fair queuing. By its finish time,
+//! a send of 1 MB would wait for 1 MB of every other flow, and a quiet queue would be refused beside flooded ones.
+//!
 //! Admission control uses the measured [`Throughput`]. A send or publish is refused if the work ahead of it would not
 //! commit in time, because a send that times out may be stored anyway, and its retry adds to the load. The limit is 0.4
 //! of the request timeout for a send whose flow already has waiting requests, and 0.6 for the first send of a flow.
@@ -14,7 +17,8 @@
 //! 7 MiB. While the throughput is unknown, only a fixed limit on the work applies.
 //!
 //! A send that already waits can still be refused: the backlog is reviewed regularly, against 0.6 of the timeout less
-//! the time that the send has waited. Requests other than sends and publishes are never refused, and those that add no
+//! the time that the send has waited. With or without a rate, a send is also refused once it has waited so long that
+//! its own commit would end too late. Requests other than sends and publishes are never refused, and those that add no
 //! messages get a far larger share.
 
 use std::collections::BTreeMap;
@@ -35,8 +39,13 @@ const TENTHS_TO_JOIN: u32 = 4;
 /// The limit, in tenths of the request timeout, for the first send of a flow and for sends that are already waiting.
 /// The rest of the timeout is a margin for wrong estimates.
 const TENTHS_TO_STAY: u32 = 6;
+/// A waiting send is refused if its own commit might end after this many tenths of the request timeout.
+const TENTHS_TO_COMMIT: u32 = 9;
 /// All requests that add no messages share one flow, which has the weight of this many queues.
 const WEIGHT_OF_OTHERS: u64 = 32;
+/// The first request of a flow is placed as if it had at most this much work. It is not zero, so that small requests
+/// still pass large ones, and the virtual time advances when all flows have only one request.
+const WORK_OF_FIRST: u64 = 4 << 10;
 /// The request timeout divided by this number is the shortest period over which the throughput is measured.
 const PERIODS_PER_TIMEOUT: u32 = 25;
 /// When an entry commits while no request waits, the measured rate is dropped if it is older than the request timeout
@@ -70,6 +79,8 @@ impl Flow {
 struct Queued {
     request: WaitingRequest,
     flow: Flow,
+    /// The virtual time at which the next request of the flow starts.
+    finish: u64,
     since: Instant,
     may_be_refused: bool,
 }
@@ -77,19 +88,21 @@ struct Queued {
 /// The waiting requests of one group.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    /// The waiting requests, keyed by their virtual finish time and then by their arrival number.
+    /// The waiting requests, keyed by their tag and then by their arrival number.
     queued: BTreeMap<(u64, u64), Queued>,
     /// The virtual finish time of the last waiting request of each flow.
     flows: BTreeMap<Flow, u64>,
-    /// The latest finish time of a request that has left the backlog, or that new requests may no longer overtake.
+    /// The latest tag of a request that has left the backlog, or that new requests may no longer overtake.
     virtual_time: u64,
-    /// The number of requests that were queued so far. It orders requests with the same finish time.
+    /// The number of requests that were queued so far. It orders requests with the same tag.
     arrivals: u64,
     size: Size,
     throughput: Throughput,
     commit_time: Duration,
     /// When [`Backlog::review`] last ran.
     reviewed: Instant,
+    /// When it last ran after a commit, and so refused sends that had waited too long.
+    checked_waits: Instant,
     /// When a request last left the backlog for a log entry.
     served: Instant,
     request_timeout: Duration,
@@ -108,6 +121,7 @@ impl Backlog {
             throughput: Throughput::default(),
             commit_time: Duration::ZERO,
             reviewed: Instant::now(),
+            checked_waits: Instant::now(),
             served: Instant::now(),
             request_timeout,
             max_work,
@@ -132,7 +146,7 @@ impl Backlog {
         }
         // Commits trigger reviews too. But while nothing commits, only this review removes abandoned requests.
         if now - self.reviewed >= self.period() {
-            self.review(now);
+            self.review(now, Duration::MAX);
         }
         let flow = Flow::of(&request.request.command);
         let cost = match flow {
@@ -141,12 +155,16 @@ impl Backlog {
         };
         let previous = self.flows.get(&flow).copied();
         let finish = previous.unwrap_or(0).max(self.virtual_time) + cost;
+        let tag = match previous {
+            Some(_) => finish,
+            None => self.virtual_time + cost.min(WORK_OF_FIRST),
+        };
         let may_be_refused = matches!(flow, Flow::Queue(_) | Flow::Topic(_)) && !was_executed;
-        if may_be_refused && !self.is_in_time(finish, previous.is_none()) {
+        if may_be_refused && !self.is_in_time(tag, previous.is_none()) {
             return refuse(request);
         }
         debug_assert!(
-            previous.is_none_or(|it| it <= finish),
+            previous.is_none_or(|it| it <= tag),
             "the requests of a flow keep their order"
         );
         self.flows.insert(flow.clone(), finish);
@@ -155,19 +173,20 @@ impl Backlog {
         let queued = Queued {
             request,
             flow,
+            finish,
             since: now,
             may_be_refused,
         };
-        self.queued.insert((finish, self.arrivals), queued);
+        self.queued.insert((tag, self.arrivals), queued);
     }
 
-    /// Takes the request with the earliest virtual finish time.
+    /// Takes the request with the lowest tag.
     pub(crate) fn pop(&mut self) -> Option<WaitingRequest> {
-        let ((finish, _), queued) = self.queued.pop_first()?;
-        self.virtual_time = self.virtual_time.max(finish);
+        let ((tag, _), queued) = self.queued.pop_first()?;
+        self.virtual_time = self.virtual_time.max(tag);
         self.size -= queued.request.size;
         self.served = Instant::now();
-        if self.flows.get(&queued.flow) == Some(&finish) {
+        if self.flows.get(&queued.flow) == Some(&queued.finish) {
             self.flows.remove(&queued.flow);
         }
         debug_assert_eq!(
@@ -197,6 +216,8 @@ impl Backlog {
     /// Records the end of an entry: `work` is what it committed, or `None` if it failed. `commit_time` is the average
     /// duration of commits.
     pub(crate) fn entry_ended(&mut self, work: Option<usize>, commit_time: Duration) {
+        // The shorter of two, since a single stall says nothing about the next commit.
+        let usual_commit = commit_time.min(self.commit_time);
         self.commit_time = commit_time;
         match work {
             Some(_) if self.is_empty() => self
@@ -205,11 +226,21 @@ impl Backlog {
             None => self.throughput = Throughput::default(),
             Some(work) => {
                 let now = Instant::now();
-                if self.throughput.committed(now, work, self.period()) {
-                    self.review(now);
+                let has_new_rate = self.throughput.committed(now, work, self.period());
+                if has_new_rate || now - self.checked_waits >= self.period() {
+                    self.checked_waits = now;
+                    self.review(now, self.longest_wait(usual_commit));
                 }
             }
         }
+    }
+
+    /// How long a send may have waited if its commit is still to end in time. That commit can take twice as long as usual.
+    /// Half of the timeout is always allowed, or the slowest disks would get no send from the backlog.
+    fn longest_wait(&self, usual_commit: Duration) -> Duration {
+        let latest_end = self.request_timeout / 10 * TENTHS_TO_COMMIT;
+        let longest = latest_end.saturating_sub(usual_commit * 2);
+        longest.max(self.request_timeout / 2)
     }
 
     fn period(&self) -> Duration {
@@ -234,14 +265,14 @@ impl Backlog {
         work.unwrap_or(usize::MAX).min(self.max_work)
     }
 
-    fn is_in_time(&self, finish: u64, is_first: bool) -> bool {
+    fn is_in_time(&self, tag: u64, is_first: bool) -> bool {
         let tenths = if is_first {
             TENTHS_TO_STAY
         } else {
             TENTHS_TO_JOIN
         };
         let (allowed, all) = (self.allowed_ahead(tenths, Duration::ZERO), self.size.work());
-        let (place, work) = ((finish, u64::MAX), |(_, it): (_, &Queued)| {
+        let (place, work) = ((tag, u64::MAX), |(_, it): (_, &Queued)| {
             it.request.size.work()
         });
         // Sum from the nearer end: the first send of a flow is usually near the front, and any other near the back.
@@ -263,20 +294,22 @@ impl Backlog {
             && self.throughput.work_in(tenth).is_some()
     }
 
-    /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement.
-    fn review(&mut self, now: Instant) {
+    /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement, or
+    /// have exceeded the `longest_wait`.
+    fn review(&mut self, now: Instant, longest_wait: Duration) {
         (self.reviewed, self.size) = (now, Size::default());
         self.flows.clear();
         for (place, queued) in std::mem::take(&mut self.queued) {
-            let allowed = self.allowed_ahead(TENTHS_TO_STAY, now - queued.since);
-            if queued.may_be_refused && self.size.work() > allowed {
+            let waited = now - queued.since;
+            let allowed = self.allowed_ahead(TENTHS_TO_STAY, waited);
+            if queued.may_be_refused && (self.size.work() > allowed || waited > longest_wait) {
                 refuse(queued.request);
             } else if !queued.request.is_abandoned() {
-                if queued.may_be_refused && self.is_near_limit(now - queued.since) {
+                if queued.may_be_refused && self.is_near_limit(waited) {
                     self.virtual_time = self.virtual_time.max(place.0);
                 }
                 self.size += queued.request.size;
-                self.flows.insert(queued.flow.clone(), place.0);
+                self.flows.insert(queued.flow.clone(), queued.finish);
                 self.queued.insert(place, queued);
             }
         }
@@ -372,6 +405,25 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn large_send_to_a_quiet_queue_passes_the_backlogs_of_flooded_ones() {
+        let mut backlog = backlog();
+        let floods = (0..90).map(|at| send_to(&format!("busy-{}", at % 6), at, BYTES));
+        let _floods: Vec<_> = floods.map(|it| push(&mut backlog, it)).collect();
+        measure(&mut backlog, 5).await;
+        for _ in 0..6 {
+            backlog.pop().unwrap();
+        }
+        let _floods = [100, 101].map(|id| push(&mut backlog, send_to("busy-0", id, BYTES)));
+        let large = push(&mut backlog, send_to("quiet", 200, 1 << 20));
+        let next = push(&mut backlog, send_to("quiet", 201, 100));
+        assert_eq!(refused(&mut [large]), 0);
+        assert_eq!(backlog.pop().unwrap().request.id.sequence, 200);
+        let served = backlog.pop().map(|it| it.request.id.sequence);
+        assert_ne!(served, Some(201), "its flow has had its share");
+        drop(next);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn send_that_has_waited_for_five_seconds_is_no_longer_passed() {
         let mut backlog = backlog();
         let _send = crowd(&mut backlog, 1);
@@ -382,6 +434,21 @@ mod tests {
             served.push(backlog.pop().unwrap().request.id.sequence);
         }
         assert_eq!(served, [201, 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn send_is_refused_before_it_times_out_although_there_is_no_rate() {
+        let mut backlog = backlog();
+        let mut waiting = crowd(&mut backlog, 10);
+        let mut refusals = Vec::new();
+        for _ in 0..3 {
+            advance(2 * SECOND).await;
+            // As while the window grows.
+            backlog.throughput = Throughput::default();
+            backlog.entry_ended(Some(BYTES), 2 * SECOND);
+            refusals.push(refused(&mut waiting));
+        }
+        assert_eq!(refusals, [0, 0, 10]);
     }
 
     #[tokio::test(start_paused = true)]

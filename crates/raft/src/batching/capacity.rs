@@ -19,8 +19,8 @@
 //!
 //! A known limit: a group cannot tell a slow sync, which needs a larger window, from the load of other groups on the
 //! same disk, which needs a smaller one. `PROBING_CAP_FACTOR` is for the first case, and `STEADY_CAP_FACTOR` for the
-//! second. Neither is right for an overloaded spread queue whose groups share their disks, where sends can time out,
-//! though no acknowledged message is lost. Simpler designs did worse in a small event model: requests timed out in 37
+//! second. Neither is right for an overloaded spread queue whose groups share their disks, where a group may get no
+//! rate for seconds, and refuses sends only by their waiting time. Simpler designs did worse in a small event model: requests timed out in 37
 //! of 40 overloaded runs with etcd's fixed bounds, and in 27 with `CoDel` and a fixed window.
 
 use std::collections::VecDeque;
