@@ -114,3 +114,19 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
     // It is cut off just after a heartbeat, at 23.1 s.
     assert!((23.6..24.2).contains(&after_the_cut), "{elected_at:?}");
 }
+
+#[test]
+fn lone_survivor_is_elected_soon_after_a_second_node_returns() {
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/scenarios/two-zones-down.toml"
+    );
+    let gaps = (1..=8).map(|seed| {
+        let text = simulate(0, &["run", file, "--seed", &seed.to_string()]);
+        let (_, rest) = text.split_once("longest gap ").expect("a figure");
+        let (millis, _) = rest.split_once(" ms").expect("its unit");
+        millis.parse::<u64>().expect("a number")
+    });
+    let mean = gaps.sum::<u64>() / 8;
+    assert!((3_000..3_600).contains(&mean), "{mean} ms");
+}

@@ -25,7 +25,10 @@ pub(super) struct Tally {
     since: Time,
     members: Arc<GroupMembers>,
     granted: BTreeSet<NodeId>,
+    /// With those whose connections have failed.
     refused: BTreeSet<NodeId>,
+    /// Whether any of these has answered.
+    has_refusal: bool,
     /// The latest vote of this node and of those that refused.
     highest: Vote,
 }
@@ -94,6 +97,7 @@ impl Machine {
             members: view.members.clone(),
             granted: BTreeSet::from([view.me]),
             refused: BTreeSet::new(),
+            has_refusal: false,
             highest: view.vote,
         };
         let until = view.now + round_lasts(self.lost_rounds);
@@ -111,6 +115,7 @@ impl Machine {
             tally.granted.insert(node);
         } else {
             tally.refused.insert(node);
+            tally.has_refusal |= reply.is_some();
             let higher = reply.filter(|reply| reply.vote > tally.highest);
             tally.highest = higher.map_or(tally.highest, |reply| reply.vote);
         }
@@ -128,6 +133,11 @@ impl Machine {
         } else if members.is_majority(|node| !tally.refused.contains(&node)) {
             (Phase::Asking(tally), undecided)
         } else {
+            // Longer rounds and pauses help against slow votes and rivals, but not against nodes that are down. They would
+            // only delay the election when one of these returns.
+            if !tally.has_refusal && view.now < tally.since + round_lasts(0) {
+                self.lost_rounds = 0;
+            }
             self.concede(view, &tally)
         }
     }
