@@ -31,11 +31,13 @@ pub enum RefusalCode {
     AddressInUse,
     /// The change would be unsafe, or does not fit the role of its node.
     ImpossibleChange,
+    /// The change has begun, and goes on by itself. The sentence says how far it is.
+    InProgress,
 }
 
 impl RefusalCode {
     /// All codes.
-    pub const ALL: [RefusalCode; 11] = [
+    pub const ALL: [RefusalCode; 12] = [
         RefusalCode::NodeResponds,
         RefusalCode::NotDeclared,
         RefusalCode::NoData,
@@ -47,6 +49,7 @@ impl RefusalCode {
         RefusalCode::WrongZone,
         RefusalCode::AddressInUse,
         RefusalCode::ImpossibleChange,
+        RefusalCode::InProgress,
     ];
 
     /// The value of the header.
@@ -63,6 +66,7 @@ impl RefusalCode {
             RefusalCode::WrongZone => "wrong-zone",
             RefusalCode::AddressInUse => "address-in-use",
             RefusalCode::ImpossibleChange => "impossible-change",
+            RefusalCode::InProgress => "in-progress",
         }
     }
 

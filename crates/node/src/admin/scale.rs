@@ -7,13 +7,16 @@ use axum::extract::{Path, State};
 use axum::routing::post;
 use axum::{Json, Router};
 use tokio::time::timeout;
+use zonemq_admin::refusals::RefusalCode;
 use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::MemberError;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::directory::MAX_QUEUE_GROUPS;
+use zonemq_queue::ids::GroupId;
 use zonemq_queue::spread::Spreading;
+use zonemq_queue::state::State as Replica;
 
 use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
@@ -29,14 +32,27 @@ pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
         .with_state(node.clone())
 }
 
-fn accepted(result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
+fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
+    // While groups are created on slow disks, a commit can take longer than a request may.
+    if result.is_err() && node.groups.serves(node.groups.route(GroupId::CLUSTER)) {
+        return Err(in_progress(node, "the change waits for its commit"));
+    }
     match result? {
         Ok(_) => Ok(()),
-        Err(why @ (CommandError::CopiesPending | CommandError::ChannelFull)) => {
+        Err(why @ CommandError::ChannelFull) => {
             Err(Refusal::unavailable(format!("{why}: see `zonemq status`")))
         }
         Err(why) => Err(Refusal::conflict(why)),
     }
+}
+
+/// Says that a change goes on, and how far its queue groups are.
+fn in_progress(node: &AdminContext, what: &str) -> Refusal {
+    let groups = node.groups.queue_groups().iter();
+    let led = groups.filter(|it| it.leadership.borrow().leader.is_some());
+    let (led, all) = (led.count(), node.groups.members().placement().len());
+    Refusal::unavailable(format!("{what}; {led} of {all} queue groups have a leader"))
+        .with_code(RefusalCode::InProgress, [])
 }
 
 /// Brings this node's replica up to date.
@@ -73,7 +89,7 @@ async fn scale(
             )
             .await;
             let command = command.map_err(Refusal::conflict)?;
-            accepted(node.router.execute(command, None).await)?;
+            accepted(&node, node.router.execute(command, None).await)?;
         }
         (has, Some(count)) if has != count as usize => {
             let why = format!("the cluster has {has} queue groups, and their number cannot change");
@@ -83,13 +99,13 @@ async fn scale(
     }
     let spread_queues = asked.spread_queues.unwrap_or(Spreading::Busy);
     let command = Command::Group(Box::new(GroupCommand::SetSpreading(spread_queues)));
-    accepted(node.router.execute(command, None).await)?;
+    accepted(&node, node.router.execute(command, None).await)?;
     if timeout(node.config.request_timeout, node.groups.until_directory())
         .await
         .is_err()
     {
-        let why = "the queue groups are still being created, which needs all nodes, and continues by itself: see `zonemq status`";
-        return Err(Refusal::unavailable(why));
+        let why = "the queue groups are still being created, which needs all nodes";
+        return Err(in_progress(&node, why));
     }
     Ok(Json(Scale {
         queue_groups: node.groups.queue_groups().len(),
@@ -114,7 +130,18 @@ async fn spread(
     let queue = queue_named(&node.router, &node.config, &name, request.uri()).await?;
     let command = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));
     let home = node.groups.route_to_queue(&queue);
-    accepted(node.router.execute_single_group(home, &command, None).await)?;
+    let result = node.router.execute_single_group(home, &command, None).await;
+    if matches!(result, Ok(Err(CommandError::CopiesPending))) {
+        // Only a replica of the home knows how many are missing.
+        let missing = home.local_service().map(|it| {
+            let ends = it.group.read(Replica::clone).channel_ends_of_copies(&queue);
+            format!(" in {} groups", ends.len())
+        });
+        let missing = missing.unwrap_or_default();
+        let what = format!("the partitions of {name} are still being created{missing}");
+        return Err(in_progress(&node, &what));
+    }
+    accepted(&node, result)?;
     let groups = node.groups.directory().partitions_of(&queue);
     Ok(Json(SpreadQueue {
         queue: name,

@@ -115,15 +115,35 @@ impl LeaderService {
             self.spread_if_all_are(queue).await?;
         } else if let Some(queue) = queue
             && reply != Err(CommandError::CopiesPending)
-            && self.group.read(|state| state.has_pending_copies(&queue))
-            && !is_injected(Bug::HalfDoneLooksDone)
         {
-            let ends = self.group.read(State::clone).channel_ends_of_copies(&queue);
-            if !self.arrivals.wait_for_copies(&ends).await {
-                return Ok(Err(CommandError::CopiesPending));
-            }
+            return Ok(self.after_earlier_copies(&queue, reply).await);
         }
         Ok(reply)
+    }
+
+    /// Spreads a queue at an operator's request, and waits for its partitions, also if an earlier request has begun that.
+    pub(super) async fn spread_on_request(
+        &self,
+        queue: QueueKey,
+        request: Box<Request>,
+    ) -> Result<Reply, ProposeError> {
+        Ok(match self.group.propose(request).await? {
+            reply @ Ok(Outcome::Sending(_)) => self.after_copies(reply).await,
+            reply => self.after_earlier_copies(&queue, reply).await,
+        })
+    }
+
+    /// Waits until all partitions have the earlier changes of a queue. Returns `reply`, or `CopiesPending` after a timeout.
+    async fn after_earlier_copies(&self, queue: &QueueKey, reply: Reply) -> Reply {
+        if self.group.read(|state| state.has_pending_copies(queue))
+            && !is_injected(Bug::HalfDoneLooksDone)
+        {
+            let ends = self.group.read(State::clone).channel_ends_of_copies(queue);
+            if !self.arrivals.wait_for_copies(&ends).await {
+                return Err(CommandError::CopiesPending);
+            }
+        }
+        reply
     }
 
     /// Whether this group is the home of a spread queue, and a recovery has set it back to an older state of that queue

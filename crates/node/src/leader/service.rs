@@ -414,6 +414,10 @@ impl LeaderService {
             command if command.is_copied() => Box::pin(self.change_queue(request))
                 .await
                 .map(LeaderReply::Done),
+            Command::Group(command) if let GroupCommand::Spread(queue) = &**command => {
+                let spreading = self.spread_on_request(queue.clone(), request);
+                Box::pin(spreading).await.map(LeaderReply::Done)
+            }
             Command::ReturnDeadLetters { .. } => {
                 let reply = self.group.propose(request).await?;
                 Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))

@@ -1,21 +1,28 @@
 //! `zonemq scale` turns queue groups on in a running cluster, and `zonemq spread` spreads one queue over them.
 
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
 use anyhow::anyhow;
 use clap::Args;
+use zonemq_admin::refusals::RefusalCode;
 use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
 use zonemq_node::Spreading;
-use zonemq_operator::AdminRequest;
+use zonemq_operator::{AdminRequest, CallError, Transport};
 
-use crate::client::operator_request::{ask, parsed};
+use crate::client::operator_request::parsed;
 use crate::client::status::ask_all;
 use crate::client::status::scale::spreading_rule;
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::options::{ClusterArgs, account, queue_groups, queue_name};
 use crate::terminal::confirmation::confirm;
-use crate::terminal::output::print_line;
+use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
+
+/// How long a command waits for the next step of its change.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub(crate) struct ScaleArgs {
@@ -75,7 +82,7 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
         queue_groups: args.queue_groups,
         spread_queues: Some(args.spread_queues),
     });
-    let answer = ask(&args.cluster, &request).await?;
+    let answer = until_done(&args.cluster, &request).await?;
     let scale: Scale = parsed(&answer)?;
     let rule = spreading_rule(scale.spread_queues, scale.is_large);
     print_line!(
@@ -92,11 +99,35 @@ pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
     args.cluster.announce().await?;
     let request =
         AdminRequest::spread(&args.queue, args.region.as_deref(), args.account.as_deref());
-    let answer = ask(&args.cluster, &request).await?;
+    let answer = until_done(&args.cluster, &request).await?;
     let SpreadQueue { queue, groups } = parsed(&answer)?;
     print_line!(
         "{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.",
         groups.len()
     );
     Ok(())
+}
+
+/// Sends a request again for as long as the change that it has begun makes progress, and prints each step.
+async fn until_done(cluster: &ClusterArgs, request: &AdminRequest) -> Result<String, Failure> {
+    let mut transport = cluster.transport()?;
+    let (mut steps, mut progressed) = (BTreeSet::new(), Instant::now());
+    loop {
+        let step = match transport.send(request).await? {
+            Ok(answer) => return Ok(answer),
+            Err(refused) if refused.code == Some(RefusalCode::InProgress) => refused.sentence,
+            Err(refused) => return Err(CallError::<Failure>::Refused(refused).into()),
+        };
+        // A step that was seen before is no progress, so groups that keep losing their leaders end the wait too.
+        if steps.insert(step.clone()) {
+            print_error!("waiting: {step}");
+            progressed = Instant::now();
+        } else if progressed.elapsed() > PATIENCE {
+            let seconds = PATIENCE.as_secs();
+            return Err(anyhow!(
+                "no progress for {seconds} s: {step}. The change continues by itself: see `zonemq status`"
+            )
+            .into());
+        }
+    }
 }
