@@ -327,6 +327,20 @@ async fn reset_can_recreate_the_queues_and_topics_of_the_queue_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn resets_at_the_same_moment_all_succeed() {
+    let file = "[topics.events]\nsubscribers.orders = { raw = true }\n";
+    let server = Server::ready(&[("q.toml", file)], "--queues q.toml").await;
+    let reset = async || server.api.page(Method::POST, "/admin/reset?recreate").await;
+    for _ in 0..30 {
+        for (status, text) in <[_; 3]>::from(tokio::join!(reset(), reset(), reset())) {
+            assert_eq!(status, 200, "{text}");
+        }
+    }
+    publish(&server.api, "after").await;
+    assert_eq!(receive(&server.api, "orders").await, "after");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn changed_queue_file_is_applied_unless_it_could_delete_messages() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("q.toml").display().to_string();

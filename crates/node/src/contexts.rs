@@ -184,6 +184,7 @@ impl Contexts {
             request_bodies: RequestBodies::new(config.memory_budget.bodies_bytes()),
             body_sums: SharedMd5::default(),
             emulator_connections: EmulatorConnections::default(),
+            resets: tokio::sync::Mutex::default(),
         });
         let inspection = Arc::new(InspectionContext {
             world: world.clone(),

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{ConnectInfo, State};
 use axum::http::header::ORIGIN;
@@ -10,6 +11,7 @@ use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, post};
 use axum::{Json, Router};
+use tokio::time::{Instant, sleep};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
@@ -29,6 +31,7 @@ use crate::mistakes::Mistake;
 const RESET: &str = "/admin/reset";
 /// The path at which the bridge to `MiniStack` drops the events that it has not delivered yet.
 const RESET_OF_BRIDGE: &str = "/_zonemq/reset";
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const SCRIPTS_DO_NOT_RUN: &str = "a reset has deleted the queues and topics of the init scripts, and does not run these again, \
                                   whatever /_localstack/init says: ?recreate creates only those of --queues";
 
@@ -53,6 +56,7 @@ async fn reset(
         let sentence = "only programs can delete all queues and topics, not web pages\n";
         return (StatusCode::FORBIDDEN, sentence).into_response();
     }
+    let _turn = node.resets.lock().await;
     let is_set = |name| text_in(&uri, name).is_some_and(|value| value != "false");
     if is_set("other-services")
         && let Err(refusal) = reset_other_services(&node, caller).await
@@ -71,9 +75,7 @@ async fn reset(
             chaos.reset();
         }
         if is_set("recreate") {
-            queue_file::apply(&node)
-                .await
-                .map_err(|why| why.to_string())?;
+            recreate(&node).await?;
         }
         of_bridge.map(|_| deleted)
     };
@@ -97,6 +99,17 @@ async fn reset(
             Json(result).into_response()
         }
         Err(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
+    }
+}
+
+/// Applies the node's file, and again if that fails: a reset at another node may delete what this one has just created.
+async fn recreate(node: &ApiContext) -> Result<(), String> {
+    let deadline = Instant::now() + node.config.request_timeout;
+    loop {
+        match queue_file::apply(node).await {
+            Err(_) if Instant::now() < deadline => sleep(RETRY_PAUSE).await,
+            applied => return applied.map_err(|why| why.to_string()),
+        }
     }
 }
 

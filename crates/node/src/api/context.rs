@@ -40,6 +40,8 @@ pub(crate) struct ApiContext {
     pub(crate) request_bodies: RequestBodies,
     pub(crate) body_sums: SharedMd5,
     pub(crate) emulator_connections: EmulatorConnections,
+    /// Lets the resets at this node run one after the other.
+    pub(crate) resets: tokio::sync::Mutex<()>,
 }
 
 impl ApiContext {
