@@ -24,10 +24,12 @@ use zonemq_world::{Clock, World};
 use crate::failure::Failure;
 use crate::files::text_file;
 
-/// A local node responds within milliseconds, and a paused one never.
+/// Finds a node: a local one responds within milliseconds, and a paused one never.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// The node that the user has named may be distant or busy, and no other one can answer for it.
 const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(6);
+/// For a node that was found, whose response may take much work.
+const WORK_TIMEOUT: Duration = Duration::from_secs(30);
 const JSON: &str = "application/json";
 /// The service and the region in the signatures of an operator.
 const OPERATOR: (&str, &str) = ("zonemq", "cluster");
@@ -95,6 +97,11 @@ impl Client {
             timeout: Some(timeout),
             ..self.clone()
         }
+    }
+
+    /// The same client for a node that is known to respond, unless it has a timeout of its own.
+    pub(crate) fn patient(&self) -> Client {
+        self.with_timeout(self.timeout.unwrap_or(WORK_TIMEOUT))
     }
 
     pub(crate) async fn get(&self, url: &str) -> anyhow::Result<Response> {

@@ -118,18 +118,36 @@ impl View {
         self.named().map(|node| node.base_url.as_str())
     }
 
-    /// The body of a node's response. An error response becomes a [`Failure`] with its text.
+    /// The body of the response of a node that was found to respond. An error response becomes a [`Failure`] with its text.
     pub(crate) async fn get_text(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
-        let response = self.client.get(&node.url(path)).await;
+        let response = self.client.patient().get(&node.url(path)).await;
         let response = response.map_err(|error| no_response(&node.base_url, error))?;
         if !response.status.is_success() {
             return Err(Failure::Usage(response.message()));
         }
         Ok(response.text)
     }
+
+    /// The same for any node. One that is paused or down fails soon.
+    pub(crate) async fn get_text_if_alive(
+        &self,
+        node: &ViewedNode,
+        path: &str,
+    ) -> Result<String, Failure> {
+        node.check_alive(&self.client).await?;
+        self.get_text(node, path).await
+    }
 }
 
 impl ViewedNode {
+    /// Fails unless the node responds at once.
+    pub(crate) async fn check_alive(&self, client: &Client) -> anyhow::Result<()> {
+        let response = client.get(&self.url("/health/live")).await;
+        response
+            .map(drop)
+            .map_err(|error| no_response(&self.base_url, error))
+    }
+
     /// The URL of one of the node's own paths.
     pub(crate) fn url(&self, path: &str) -> String {
         format!("{}{path}", self.base_url)

@@ -152,7 +152,11 @@ async fn ask_each_node(view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure>
 }
 
 async fn ask(client: Client, url: String, node: ViewedNode) -> Result<NodeTrace, Failure> {
-    let trace = match client.get(&url).await {
+    let fetching = async {
+        node.check_alive(&client).await?;
+        client.patient().get(&url).await
+    };
+    let trace = match fetching.await {
         // An invalid id or a missing permission: all nodes would say the same.
         Ok(response)
             if [StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN].contains(&response.status) =>

@@ -98,6 +98,8 @@ impl ClusterStatus {
 
 /// Unlike `/admin/status`, an overview has the names of queues.
 async fn status_with_names(view: &View, node: &ViewedNode) -> Option<Status> {
-    let overview = view.get_text(node, "/admin/overview?queues=none").await;
+    let overview = view
+        .get_text_if_alive(node, "/admin/overview?queues=none")
+        .await;
     serde_json::from_str(&overview.ok()?).ok()
 }

@@ -39,7 +39,7 @@ pub(super) struct Queue {
 
 /// Asks a node, which asks the leader.
 pub(super) async fn queues_at(view: &View, node: &ViewedNode) -> Result<QueuePage, Failure> {
-    let answer = view.get_text(node, PATH).await?;
+    let answer = view.get_text_if_alive(node, PATH).await?;
     let queues = serde_json::from_str(&answer).context("the list of queues is invalid")?;
     Ok(queues)
 }

@@ -44,7 +44,7 @@ pub(super) async fn of(
     let asking = async {
         let mut topics = Vec::new();
         for node in &view.nodes {
-            let text = view.get_text(node, "/admin/undelivered").await;
+            let text = view.get_text_if_alive(node, "/admin/undelivered").await;
             let own = text.ok().and_then(|it| serde_json::from_str(&it).ok());
             if own.is_none() {
                 silent.push(format!(
@@ -94,7 +94,7 @@ fn text(kinds: Vec<Vec<String>>) -> Option<String> {
 /// The response of the first node that has one.
 async fn ask<T: DeserializeOwned>(view: &View, path: &str) -> Option<T> {
     for node in &view.nodes {
-        if let Ok(text) = view.get_text(node, path).await {
+        if let Ok(text) = view.get_text_if_alive(node, path).await {
             return serde_json::from_str(&text).ok();
         }
     }
