@@ -253,5 +253,6 @@ fn file_into_which_a_key_is_printed_is_closed_to_other_users() {
         let written = fs::metadata(home.path().join(name)).expect("the file");
         assert_eq!(written.permissions().mode() & 0o777, 0o600, "{words}");
         assert!(written.len() > 0, "{words}");
+        assert!(errors(&output).contains("mode 600"), "{words}");
     }
 }

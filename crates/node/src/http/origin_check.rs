@@ -19,13 +19,14 @@ use crate::config::NodeConfig;
 
 /// Domains that nobody can register: names for one machine or one network, and those of tools for local SQS
 /// development.
-const PRIVATE_DOMAINS: [&str; 6] = [
+const PRIVATE_DOMAINS: [&str; 7] = [
     "localhost",
     "internal",
     "local",
     "test",
     "home.arpa",
     "localhost.localstack.cloud",
+    "localhost.floci.io",
 ];
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -307,6 +308,7 @@ mod tests {
             "host.docker.internal:9324",
             "zonemq",
             "sqs.us-east-1.localhost.localstack.cloud:4566",
+            "localhost.floci.io:4566",
             "sqs.example.com",
             "SQS.example.com:80",
         ] {

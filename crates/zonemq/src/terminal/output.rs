@@ -45,6 +45,7 @@ pub(crate) fn make_private() -> anyhow::Result<()> {
         fchmod(io::stdout(), Mode::RUSR | Mode::WUSR).context(
             "other users can read the output file, and its mode cannot be changed: create it with `umask 077`",
         )?;
+        print_error!("the output file now has mode 600, so that only its owner can read the key");
     }
     Ok(())
 }

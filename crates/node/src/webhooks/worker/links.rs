@@ -50,7 +50,8 @@ fn may_reach_wrong_machine(called_at: &str, endpoint: &str) -> bool {
             .unwrap_or_default()
     };
     let is_local = |host: &str| {
-        is_this_machine(host) || host.ends_with("localhost.localstack.cloud") || host == "0.0.0.0"
+        let names = ["localhost.localstack.cloud", "localhost.floci.io"];
+        is_this_machine(host) || names.iter().any(|it| host.ends_with(it)) || host == "0.0.0.0"
     };
     // A name such as host.docker.internal is the container's host, where `localhost` reaches the published port.
     let is_host_of_container =
