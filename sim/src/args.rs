@@ -282,6 +282,8 @@ pub(crate) enum GroupCheck {
     Repeats,
     /// The regional router sends nothing to a restored copy of its cluster
     OtherCluster,
+    /// Clients that read large responses slowly make no message stale at the regional address
+    SlowReaders,
     /// A spread queue fills all nodes alike through one address
     Balance,
 }

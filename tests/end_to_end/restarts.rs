@@ -1,5 +1,5 @@
-//! Deduplication ids, receive attempts, dead letters, cooldowns and the clock survive failovers and a restart of all
-//! nodes. The rules themselves are tested in the crate `queue`.
+//! Deduplication ids, receive attempts, dead letters, cooldowns, the clock and the protections of `up` survive failovers
+//! and a restart of all nodes. The rules themselves are tested in the crate `queue`.
 
 use std::time::Duration;
 
@@ -10,8 +10,10 @@ use aws_sdk_sqs::operation::send_message::SendMessageOutput;
 use aws_sdk_sqs::types::{Message, MessageSystemAttributeName as Name, QueueAttributeName};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use serde_json::json;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Counts, Queue, bodies, sequence, system};
+use zonemq_tests::raw_http::Api;
 
 const DAY: Duration = Duration::from_hours(24);
 /// Longer than this test takes: what is received stays hidden, and young messages are kept.
@@ -247,4 +249,28 @@ async fn purge(
 ) -> Result<PurgeQueueOutput, Box<PurgeQueueError>> {
     let purge = cluster.client(2).purge_queue().queue_url(&queue.url).send();
     purge.await.map_err(|it| Box::new(it.into_service_error()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plain_up_keeps_signatures_and_tls_until_they_get_another_value() {
+    let mut cluster = TestCluster::start_with(&["--zones", "a", "--auth", "on", "--tls", "auto"]);
+    for (arguments, is_protected) in [
+        (&[][..], true),
+        (&["--auth", "off", "--tls", "off"], false),
+        (&[], false),
+    ] {
+        cluster.down();
+        cluster.up(arguments);
+        let unsigned = Api::of(&cluster, 1).call("ListQueues", &json!({})).await;
+        assert_eq!(unsigned.status != 200, is_protected, "{arguments:?}");
+        assert_eq!(cluster.zonemq(&["ca"]).status.success(), is_protected);
+    }
+    cluster.down();
+    cluster.stdout(&["up", "--detach", "--auth", "on"]);
+    cluster.stdout(&["down"]);
+    let printed = cluster.stdout(&["up", "--detach"]);
+    assert!(
+        printed.starts_with("As at the last start: --auth on."),
+        "{printed}"
+    );
 }

@@ -1,5 +1,6 @@
 """The simulator and real processes give the same answers to the same scenario."""
 
+import itertools
 import json
 import os
 import subprocess
@@ -111,3 +112,41 @@ def test_a_missed_fault_is_a_warning_and_the_verdict_is_unknown_if_all_miss(engi
     assert "warning: [1] isolate hit nothing" in beside.stdout
     for part in ["[0] slow-disk", " sends/s, p50 ", "\nzone availability, %", "\nall "]:
         assert part in beside.stdout
+
+
+PLACES = {"a": 0, "b": 4, "c": 50, "d": 12, "e": 27}
+"""Zones on a line, in milliseconds from the first."""
+FAR_APART = """
+cluster.zones = 5
+network.latency_millis = {{ {distances} }}
+workload = {{ senders = 10, receivers = 1, sends_per_second = 20, address = "{address}" }}
+run = {{ seconds = 7, surprises = false }}
+fault = [{{ kind = "kill", target = "zone:{lost}", at = 0, lasts = 7 }}]
+"""
+
+
+def round_trip(one, other):
+    return 2 * abs(PLACES[one] - PLACES[other])
+
+
+def sums_of_round_trips(lost, leader, address):
+    """For each zone: to the node that its clients call, on to the leader, and to a majority."""
+    commit = sorted(round_trip(leader, it) for it in PLACES if it != lost)[2]
+    called = dict(zip(PLACES, PLACES, strict=True)) | {lost: "bcdea"["abcde".index(lost)]}
+    if address == "regional":
+        called = dict.fromkeys(PLACES, leader)
+    return {it: round_trip(it, at) + round_trip(at, leader) + commit for it, at in called.items()}
+
+
+@pytest.mark.parametrize("engine", ["sim", "real"])
+@pytest.mark.parametrize(("lost", "address"), [*((it, "zone") for it in PLACES), ("c", "regional")])
+def test_the_latency_of_each_zone_is_the_sum_of_its_round_trips(engine, lost, address, tmp_path):
+    pairs = itertools.combinations(PLACES, 2)
+    distances = ", ".join(f"{one}-{other} = {round_trip(one, other) // 2}" for one, other in pairs)
+    scenario = FAR_APART.format(distances=distances, address=address, lost=lost)
+    zones = json.loads(run(tmp_path, scenario, engine, "--json").stdout)["figures"]["zones"]
+    measured = {it["zone"]: it["due_p50_millis"] for it in zones}
+    # The first leader is in zone a, and any other can succeed it.
+    sums = [sums_of_round_trips(lost, it, address) for it in ("bcde" if lost == "a" else "a")]
+    print(measured, sums)
+    assert any(all(abs(measured[it] - one[it]) <= one[it] / 10 + 4 for it in one) for one in sums)

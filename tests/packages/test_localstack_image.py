@@ -212,6 +212,17 @@ def test_port_and_options_can_be_changed(start):
     container("curl -sf localhost:4567/health")
 
 
+def test_ipv6_and_pages_of_other_origins_are_served_on_request(start):
+    page = "http://shop.test:3000"
+    container = start(GATEWAY_LISTEN="[::]:4566", EXTRA_CORS_ALLOWED_ORIGINS=f"{page},*")
+    assert "`*` in EXTRA_CORS_ALLOWED_ORIGINS is ignored" in container.log()
+    for host in "127.0.0.1", "[::1]":
+        call = f"curl -sfg --noproxy '*' -d Action=ListQueues 'http://{host}:4566/'"
+        assert f"allow-origin: {page}" in container(f"{call} -i -H 'Origin: {page}'")
+        assert container.attempt(f"{call} -H 'Origin: http://other.test'").returncode != 0
+        container(f"curl -sfg --noproxy '*' -X POST 'http://{host}:4566/admin/reset'")
+
+
 def test_a_second_folder_of_scripts_and_a_region_of_another_emulator_get_one_warning_each(start):
     files = {f"{READY}/1.sh": "true", "/docker-entrypoint-initaws.d/2.sh": "true"}
     log = start(files, MINISTACK_REGION="eu-west-1", GATEWAY_PORT="4566").log()

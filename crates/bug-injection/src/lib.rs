@@ -89,6 +89,8 @@ bugs! {
     ReadNotConfirmed = "read-not-confirmed",
     /// The regional router uses any node that has the cluster key, even one of a restored copy.
     RouterMixesClusters = "router-mixes-clusters",
+    /// The regional router waits until a large response fits into its memory, although its messages are taken already.
+    RouterWaitsWithMessages = "router-waits-with-messages",
     /// Sends to a spread queue prefer the nearest partitions, however full their nodes are.
     NearestPartitionFills = "nearest-partition-fills",
     /// Data that was fetched from a peer to replace damaged data is used once, and not stored.

@@ -18,9 +18,14 @@ use zonemq_queue::message::Content;
 /// Bodies up to this size are not counted and never wait: they are part of the memory of a connection.
 pub(crate) const SMALL_BYTES: u64 = 16 << 10;
 /// Bodies up to this size do not wait behind larger ones.
-const MEDIUM_BYTES: u64 = 128 << 10;
+pub(crate) const MEDIUM_BYTES: u64 = 128 << 10;
 /// How long a client may neither send nor read before it must give up its memory to waiting requests.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a request that is being executed waits for memory. Stalled clients have given up theirs by then.
+pub(crate) const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
+/// The error of a response that has found no memory in that time.
+pub(crate) const NO_MEMORY_FOR_RESPONSE: &str = "Clients that read slowly hold the memory for responses. Messages that \
+    this request may have received become visible again after their visibility timeout. Try again.";
 /// How often a stalled transfer checks whether others wait for memory.
 const STALL_CHECK_PAUSE: Duration = Duration::from_millis(500);
 
@@ -77,6 +82,14 @@ impl BodyMemory {
         self.pool(bytes).reserve(bytes).await
     }
 
+    /// Reserves `bytes` if all of them are free, and nobody waits.
+    pub(crate) fn try_reserve(&self, bytes: u64) -> Option<Reservation> {
+        let pool = self.pool(bytes);
+        let _turn = pool.turn.try_lock().ok()?;
+        let fits = *pool.used_bytes.borrow() + bytes <= pool.limit_bytes;
+        fits.then(|| pool.take(bytes))
+    }
+
     /// Waits until a response may grow to `bytes` through escaping. This uses a separate pool, because the caller already
     /// holds memory for the response's messages, and callers would otherwise deadlock. A response of up to a sixteenth of
     /// that pool never waits.
@@ -88,10 +101,12 @@ impl BodyMemory {
         pool.reserve(bytes).await
     }
 
-    /// Whether the pool for bodies of this size is at 150 % of its limit, so that no further body may be kept.
+    /// Whether a body of this size that exists already may not be kept. Any body may overdraw its pool up to 150 %. Beyond
+    /// that, it must fit eight times into what is left of 200 %, so that huge bodies never crowd out smaller ones.
     pub(crate) fn is_overdrawn(&self, bytes: u64) -> bool {
         let pool = self.pool(bytes);
-        *pool.used_bytes.borrow() >= pool.limit_bytes / 2 * 3
+        let used = *pool.used_bytes.borrow();
+        used >= pool.limit_bytes / 2 * 3 && used + 8 * bytes > pool.limit_bytes * 2
     }
 
     /// Whether half of the memory for bodies of this size is used.
@@ -216,6 +231,7 @@ mod tests {
         assert!(fits(1 << 20) && !memory.is_overdrawn(1 << 20));
         let _second = memory.take(10 << 20);
         assert!(memory.is_overdrawn(1 << 20) && !fits(1 << 20) && fits(20_000));
+        assert!(!memory.is_overdrawn(200_000), "it is small beside them");
     }
 
     #[test]

@@ -158,7 +158,11 @@ impl Node {
         let shown = config.tls.certificate();
         let mut metrics = Metrics::new(&config, shown.as_ref(), now);
         let file_descriptors = FileDescriptors::of(config.open_files);
-        let limit = ConnectionLimit::new(file_descriptors.clients);
+        let limit = ConnectionLimit::new(
+            file_descriptors
+                .clients
+                .min(config.memory_budget.connections()),
+        );
         let connections = limit.usage();
         let tls = shown.clone().map(TlsServer::new).transpose();
         let tls = tls.map_err(StartError::Tls)?;

@@ -90,12 +90,19 @@ async fn serve_one(
     ended
 }
 
+/// The router asks for more of a large body.
+struct Pull {
+    window: usize,
+    /// Where the next pull arrives.
+    next: oneshot::Receiver<Pull>,
+}
+
 struct Link {
     endpoints: Arc<Endpoints>,
     outbox: Outbox,
     lease: Lease,
     /// A signal for each open call. Sending it pulls a large body, and dropping it cancels the call.
-    open: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
+    open: Mutex<BTreeMap<u64, oneshot::Sender<Pull>>>,
     /// Each running call holds a receiver.
     running: watch::Sender<()>,
     slots: ConnectionUsage,
@@ -126,9 +133,11 @@ impl Link {
             Kind::Request => self.begin(frame.call, frame.content)?,
             Kind::Cancel => drop(self.open.lock().remove(&frame.call)),
             Kind::Pull => {
-                if let Some(signal) = self.open.lock().remove(&frame.call) {
+                if let Some(signal) = self.open.lock().get_mut(&frame.call) {
+                    let (window, (to, next)) =
+                        (frame::read_window(frame.content), oneshot::channel());
                     // An error means that the call has just given its body up, which it tells the router.
-                    let _ = signal.send(());
+                    let _ = std::mem::replace(signal, to).send(Pull { window, next });
                 }
             }
             Kind::Ping => {
@@ -177,7 +186,7 @@ impl Link {
         &self,
         call: u64,
         response: ApiResponse,
-        pulled: oneshot::Receiver<()>,
+        pulled: oneshot::Receiver<Pull>,
     ) -> Option<()> {
         let (head, body) = response.into_parts();
         let body = match body {
@@ -199,22 +208,27 @@ impl Link {
         Some(())
     }
 
-    /// Sends a large body once the router pulls it. Returns `None` if other requests need its memory before that.
+    /// Sends a large body as the router pulls it. Returns `None` if the router stalls while other requests need the memory.
     async fn send_parts(
         &self,
         call: u64,
         body: Bytes,
-        pulled: oneshot::Receiver<()>,
+        mut pulled: oneshot::Receiver<Pull>,
     ) -> Option<()> {
-        let memory = self.endpoints.node.router.responses.clone();
-        tokio::select! {
-            biased;
-            pulled = pulled => pulled.ok()?,
-            () = memory.until_stall_blocks_others() => return None,
-        }
-        for part in body.chunks(frame::small_bytes()) {
-            self.outbox.until_less_than(PARTS_AHEAD_BYTES).await;
-            (self.outbox).send(Kind::Part, call, |it| it.extend_from_slice(part));
+        let memory = &self.endpoints.node.router.responses;
+        let mut rest = &body[..];
+        while !rest.is_empty() {
+            let pull = tokio::select! {
+                biased;
+                pull = pulled => pull.ok()?,
+                () = memory.clone().until_stall_blocks_others() => return None,
+            };
+            let (window, later) = rest.split_at(pull.window.min(rest.len()));
+            for part in window.chunks(frame::small_bytes()) {
+                self.outbox.until_less_than(PARTS_AHEAD_BYTES).await;
+                (self.outbox).send(Kind::Part, call, |it| it.extend_from_slice(part));
+            }
+            (rest, pulled) = (later, pull.next);
         }
         Some(())
     }

@@ -28,7 +28,7 @@ fn millis<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
     within(from, 0..=MAX_MILLIS)
 }
 
-/// The links between nodes in different zones.
+/// The links between zones, which nodes and clients use alike.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Network {
@@ -90,6 +90,16 @@ impl Network {
                 pair.map_or(0, |Millis(millis)| *millis)
             }
         }
+    }
+
+    /// Whether any two zones are apart.
+    pub fn has_distances(&self) -> bool {
+        let is_far = |Millis(millis): &Millis| *millis > 0;
+        self.jitter_millis > 0
+            || match &self.latency_millis {
+                Latency::All(millis) => is_far(millis),
+                Latency::Between(pairs) => pairs.values().any(is_far),
+            }
     }
 
     /// The pairs of zones that the file names.

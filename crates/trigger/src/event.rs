@@ -49,6 +49,12 @@ pub(crate) struct Record {
     json: String,
 }
 
+impl Record {
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.json.len()
+    }
+}
+
 impl Message {
     /// The record in the event of the queue with this ARN.
     pub(crate) fn into_queue_record(self, arn: &str) -> Record {

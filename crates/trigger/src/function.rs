@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::event::MAX_PAYLOAD_BYTES;
+use crate::memory::{Memory, SMALL_RESPONSE_BYTES};
 use crate::remarks;
 use crate::response::Response;
 use crate::server::{Server, Turn};
@@ -106,6 +107,7 @@ pub(crate) struct Function {
     returns_nothing: bool,
     /// Whether zonemq runs the server itself.
     pub(crate) is_trusted: bool,
+    pub(crate) memory: Memory,
 }
 
 impl Function {
@@ -114,6 +116,7 @@ impl Function {
         concurrency: usize,
         returns_nothing: bool,
         http: reqwest::Client,
+        memory: Memory,
     ) -> Function {
         Function {
             server: Server::at(url.normalized()),
@@ -123,6 +126,7 @@ impl Function {
             is_trusted: false,
             url,
             http,
+            memory,
         }
     }
 
@@ -222,12 +226,17 @@ impl Function {
             .header(CONNECTION, "close");
         let request = request.header(CONTENT_TYPE, "application/json").body(event);
         let mut response = request.send().await.map_err(failed)?;
-        let mut body = Vec::new();
+        let (mut body, mut room) = (Vec::new(), None);
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            body.extend_from_slice(&chunk);
-            if body.len() > MAX_PAYLOAD_BYTES {
+            let bytes = body.len() + chunk.len();
+            if bytes > MAX_PAYLOAD_BYTES {
                 return Err(CallError::Failed("the response exceeds 6 MB".to_owned()));
+            } else if bytes > SMALL_RESPONSE_BYTES && room.is_none() {
+                room = self.memory.room_for_response().await;
+                // Growing by doubling would need up to twice as much.
+                body.reserve_exact(MAX_PAYLOAD_BYTES - body.len());
             }
+            body.extend_from_slice(&chunk);
         }
         let server = response.headers().get(SERVER);
         let is_from_werkzeug = server.is_some_and(|it| it.as_bytes().starts_with(b"Werkzeug"));
@@ -238,7 +247,8 @@ impl Function {
             remarks: remarks.unwrap_or_default(),
             status: response.status().as_u16(),
             has_error_header: response.headers().contains_key("x-amz-function-error"),
-            body: String::from_utf8_lossy(&body).into_owned(),
+            body,
+            _room: room,
         };
         Ok((response, is_from_werkzeug))
     }

@@ -2,7 +2,8 @@
 //! another program, which serves Lambda's Invoke API. To the cluster, a trigger is an ordinary client.
 //!
 //! `poller` receives a batch whenever a call can start, and `delivery` takes it from there: it calls the `function`, and
-//! deletes from the `queue` what has succeeded. Functions with the same URL share a `server`. The decisions are pure:
+//! deletes from the `queue` what has succeeded. Functions with the same URL share a `server`, and all
+//! triggers of a process their `memory`. The decisions are pure:
 //!
 //! - `mapping`: which settings AWS accepts
 //! - `event`: what the function gets
@@ -14,6 +15,7 @@ mod delivery;
 mod event;
 mod function;
 mod mapping;
+mod memory;
 mod notice;
 mod poller;
 mod queue;
@@ -24,6 +26,7 @@ mod server;
 pub use self::delivery::Totals;
 pub use self::function::FunctionUrl;
 pub use self::mapping::{Batching, Mapping, SettingError, Source, TOPIC_TIMEOUT};
+pub use self::memory::Memory;
 pub use self::notice::{Notice, one_line};
 pub use self::poller::{StartError, Trigger};
 pub use self::queue::{Service, SqsError, USER_AGENT};

@@ -43,6 +43,7 @@ impl Trigger {
         http: reqwest::Client,
     ) -> Result<Trigger, StartError> {
         mapping.check()?;
+        let memory = service.memory.clone();
         let queue = Queue::new(service, &mapping);
         let description = queue.describe().await?;
         mapping.check_visibility(description.visibility_timeout)?;
@@ -52,6 +53,7 @@ impl Trigger {
                 mapping.concurrency,
                 mapping.returns_nothing,
                 http,
+                memory,
             ),
             mapping,
             queue,
@@ -91,7 +93,10 @@ impl Trigger {
         let (mut calls, mut totals) = (JoinSet::new(), Totals::default());
         let mut last_error = None;
         while !delivery.is_stopped() {
-            if calls.len() >= delivery.mapping.concurrency {
+            let memory = &delivery.function.memory;
+            if calls.len() >= delivery.mapping.concurrency
+                || (memory.is_full() && !calls.is_empty())
+            {
                 totals += calls
                     .join_next()
                     .await
@@ -105,7 +110,11 @@ impl Trigger {
                 Ok(records) if records.is_empty() => delivery.note_progress().await,
                 Ok(records) => {
                     let (delivery, description) = (delivery.clone(), description.clone());
-                    calls.spawn(async move { delivery.deliver(&description, records).await });
+                    let held = memory.hold(&records);
+                    calls.spawn(async move {
+                        let _held = held;
+                        delivery.deliver(&description, records).await
+                    });
                 }
                 Err(reason) => delivery.note_pause(reason).await,
             }

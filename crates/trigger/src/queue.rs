@@ -14,6 +14,7 @@ use zonemq_signature::{Signature, UnixSeconds};
 use crate::event::{Message, Record};
 use crate::function::cause;
 use crate::mapping::{Mapping, SQS_BATCH};
+use crate::memory::Memory;
 
 /// The header `User-Agent` of all requests to SQS.
 pub const USER_AGENT: &str = "zonemq-trigger";
@@ -40,6 +41,8 @@ pub struct Service {
     pub is_temporary: bool,
     /// The clock for signatures.
     pub now: fn() -> UnixSeconds,
+    /// The memory that all triggers of this service share.
+    pub memory: Memory,
 }
 
 /// A request to SQS that has failed.

@@ -1,13 +1,21 @@
 //! Decides from the response of a function which messages have failed, and what becomes of these. Pure.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
-use serde_json::Value;
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::remarks::Remarks;
 
 /// The runtime interface emulator, and SAM with warm containers, report a timeout with status 200 and this text.
 const TIMED_OUT: &str = "Task timed out";
+/// How much of a response the reason for a failure quotes.
+const QUOTED_BYTES: usize = 4 << 10;
+/// The limit of `batchItemFailures`. The entries of the largest batch take half as much.
+const MAX_LIST_BYTES: usize = 2 << 20;
 
 /// A response of the Invoke API.
 #[derive(Debug)]
@@ -15,8 +23,47 @@ pub(crate) struct Response {
     pub(crate) status: u16,
     /// Whether it has the header `X-Amz-Function-Error`.
     pub(crate) has_error_header: bool,
-    pub(crate) body: String,
+    pub(crate) body: Vec<u8>,
     pub(crate) remarks: Remarks,
+    /// Counts a large body in the [memory](crate::memory).
+    pub(crate) _room: Option<OwnedSemaphorePermit>,
+}
+
+/// The members of a response that matter, as JSON text. A tree of all its values could take eighty times its size.
+#[derive(Default)]
+struct Members<'b> {
+    error_type: Option<&'b RawValue>,
+    error_message: Option<&'b RawValue>,
+    failures: Option<&'b RawValue>,
+}
+
+/// Reads [`Members`] from an object. A derived reader would take a list for one too, and refuse a repeated name.
+impl<'b> Visitor<'b> for Members<'b> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'b>>(mut self, mut map: M) -> Result<Self, M::Error> {
+        while let Some((name, value)) = map.next_entry::<String, _>()? {
+            match name.as_str() {
+                "errorType" => self.error_type = value,
+                "errorMessage" => self.error_message = value,
+                "batchItemFailures" => self.failures = value,
+                _ => {}
+            }
+        }
+        Ok(self)
+    }
+}
+
+/// An entry of `batchItemFailures`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+struct Entry<'b> {
+    #[serde(borrow)]
+    item_identifier: &'b RawValue,
 }
 
 /// What a call has done with its batch.
@@ -44,68 +91,88 @@ impl Outcome {
 impl Response {
     /// The outcome for a batch of messages with these `ids`.
     pub(crate) fn outcome(&self, ids: &BTreeSet<&str>, partial_failures: bool) -> Outcome {
-        let body = self.body.trim();
-        let json = serde_json::from_str(if body.is_empty() { "null" } else { body }).ok();
-        if let Some(error) = self.error(json.as_ref()) {
+        let members = self.members();
+        if let Some(error) = self.error(members.as_ref().unwrap_or(&Members::default())) {
             return Outcome::Failed(error);
         }
-        match (listed_failures(json.as_ref(), ids), partial_failures) {
+        let listed = members.and_then(|it| listed_failures(it.failures, ids));
+        match (listed, partial_failures) {
             (Ok(failed), _) if failed.is_empty() => Outcome::Succeeded,
             (Ok(failed), true) => Outcome::Partial(failed),
             (Ok(_), false) => Outcome::IgnoredFailures,
-            (Err(mistake), true) => Outcome::Failed(format!("{mistake}: {body}")),
+            (Err(mistake), true) => Outcome::Failed(format!("{mistake}: {}", quoted(&self.body))),
             (Err(_), false) => Outcome::Succeeded,
         }
     }
 
     /// Whether this looks like the success of a handler without a result.
     pub(crate) fn is_empty_success(&self) -> bool {
-        self.body.trim().is_empty() && self.error(None).is_none()
+        self.body.trim_ascii().is_empty() && self.error(&Members::default()).is_none()
+    }
+
+    /// The members of the body, or why it is no valid response.
+    fn members(&self) -> Result<Members<'_>, &'static str> {
+        let body = self.body.trim_ascii();
+        if body.is_empty() || body == b"null" {
+            return Ok(Members::default());
+        }
+        let json: &RawValue =
+            serde_json::from_slice(body).map_err(|_| "the response is not JSON")?;
+        // AWS does not say what other JSON means. Keeping the messages loses none.
+        json.deserialize_map(Members::default())
+            .map_err(|_| "the response is neither an object nor null")
     }
 
     /// The error of the function. Each local server reports it in another way, and AWS only by the header.
-    fn error(&self, json: Option<&Value>) -> Option<String> {
-        let text = |key: &str| json?.get(key)?.as_str();
-        let body = self.body.trim();
-        match (text("errorType"), text("errorMessage")) {
+    fn error(&self, members: &Members<'_>) -> Option<String> {
+        let text = |json: Option<&RawValue>| Some(quoted(string(json?)?.as_bytes()));
+        let body = quoted(&self.body);
+        match (text(members.error_type), text(members.error_message)) {
             (Some(kind), Some(message)) => Some(format!("{kind}: {message}")),
             _ if self.status != 200 => {
                 Some(format!("status {} instead of 200 {body}", self.status))
             }
             (_, message) if self.has_error_header => Some(match message.unwrap_or(body) {
-                "" => "the function reported an error".to_owned(),
-                message => message.to_owned(),
+                none if none.is_empty() => "the function reported an error".to_owned(),
+                message => message,
             }),
-            _ => body.starts_with(TIMED_OUT).then(|| body.to_owned()),
+            _ => body.starts_with(TIMED_OUT).then_some(body),
         }
     }
 }
 
-/// The ids in `batchItemFailures`, or why the response is not valid.
+fn string(json: &RawValue) -> Option<String> {
+    String::deserialize(json).ok()
+}
+
+/// The beginning of a text.
+fn quoted(text: &[u8]) -> String {
+    let text = text.trim_ascii();
+    String::from_utf8_lossy(&text[..text.len().min(QUOTED_BYTES)]).into_owned()
+}
+
+/// The ids in `batchItemFailures`, or why that is not valid.
 fn listed_failures(
-    json: Option<&Value>,
+    list: Option<&RawValue>,
     ids: &BTreeSet<&str>,
 ) -> Result<BTreeSet<String>, &'static str> {
-    let json = json.ok_or("the response is not JSON")?;
-    // AWS does not say what other JSON means. Keeping the messages loses none.
-    if !json.is_object() && !json.is_null() {
-        return Err("the response is neither an object nor null");
+    let Some(list) = list else {
+        return Ok(BTreeSet::new());
+    };
+    if list.get().len() > MAX_LIST_BYTES {
+        return Err("batchItemFailures is longer than any batch");
     }
-    let entries = match &json["batchItemFailures"] {
-        Value::Null => return Ok(BTreeSet::new()),
-        Value::Array(entries) => entries,
-        _ => return Err("batchItemFailures is not a list"),
+    let entries =
+        Vec::<&RawValue>::deserialize(list).map_err(|_| "batchItemFailures is not a list")?;
+    let id_of = |entry: &RawValue| {
+        let object = Some(entry).filter(|it| it.get().starts_with('{'));
+        let entry = object.and_then(|it| Entry::deserialize(it).ok());
+        let entry = entry
+            .ok_or("an entry of batchItemFailures must have itemIdentifier as its only key")?;
+        let id = string(entry.item_identifier).filter(|it| ids.contains(it.as_str()));
+        id.ok_or("an itemIdentifier is not a messageId of this batch")
     };
-    let id_of = |entry: &Value| {
-        let only = entry.as_object().filter(|it| it.len() == 1);
-        let id = only.and_then(|it| it.get("itemIdentifier"));
-        let id =
-            id.ok_or("an entry of batchItemFailures must have itemIdentifier as its only key")?;
-        let id = id.as_str().filter(|it| ids.contains(it));
-        id.map(str::to_owned)
-            .ok_or("an itemIdentifier is not a messageId of this batch")
-    };
-    entries.iter().map(id_of).collect()
+    entries.into_iter().map(id_of).collect()
 }
 
 #[cfg(test)]
@@ -117,7 +184,8 @@ mod tests {
             remarks: Remarks::default(),
             status,
             has_error_header,
-            body: body.to_owned(),
+            body: body.into(),
+            _room: None,
         };
         response.outcome(&BTreeSet::from(["a", "b"]), partial)
     }
@@ -167,6 +235,8 @@ mod tests {
             (r#""done""#.to_owned(), "ab"),
             (list(r#""b""#), "ab"),
             (list(r#"["b"]"#), "ab"),
+            (list(r#"[["b"]]"#), "ab"),
+            ("[null, null, []]".to_owned(), "ab"),
             (list(r#"[{"messageId": "b"}]"#), "ab"),
             (id(r#""b", "reason": "late""#), "ab"),
             (id(r#""""#), "ab"),

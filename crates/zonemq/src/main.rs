@@ -37,7 +37,6 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
-use tokio::runtime::Runtime;
 
 use cli::{Cli, Command};
 use failure::Failure;
@@ -50,6 +49,7 @@ use terminal::output::{print_error, print_line};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    server::allocator::fit_into_data_limit();
     let code = run();
     terminal::output::release_errors();
     code
@@ -64,7 +64,7 @@ fn run() -> ExitCode {
         Command::Node(args) => server::threads::runtime(args.threads),
         Command::Router(args) => server::threads::runtime(args.threads),
         Command::Container(args) => server::threads::runtime(args.threads),
-        _ => Runtime::new(),
+        _ => server::threads::runtime_of_command(),
     };
     match runtime.context("cannot start threads") {
         Ok(runtime) => runtime

@@ -84,7 +84,7 @@ pub(crate) struct Cluster {
     clients: Vec<ClientHost>,
     /// The nodes that clients know. An operator adds new ones.
     pub(crate) nodes: Nodes,
-    pub(crate) router: Option<router::Router>,
+    routers: Vec<router::Router>,
     pub(crate) addresses: AddressBook,
     pub(crate) seed: u64,
     pub(crate) layout: Layout,
@@ -158,7 +158,7 @@ impl Cluster {
             credentials,
             clients,
             nodes: nodes.into(),
-            router: None,
+            routers: Vec::new(),
             addresses,
             seed,
             layout,
@@ -215,18 +215,22 @@ impl Cluster {
         self.hosts.iter().map(|host| host.ip)
     }
 
-    /// With that of the router.
+    /// With those of the routers.
     pub(crate) fn client_ips(&self) -> impl Iterator<Item = IpAddr> {
         self.clients
             .iter()
             .map(|client| client.ip)
-            .chain(self.router.map(|it| it.address.ip()))
+            .chain(self.router_ips())
     }
 
-    /// The host of a client.
-    pub(crate) fn client_zone(&self, ip: IpAddr) -> Option<&String> {
-        let client = self.clients.iter().find(|client| client.ip == ip);
-        client.map(|client| &client.zone)
+    /// The zone of the host of a node, of clients or of a router.
+    pub(crate) fn zone_of(&self, ip: IpAddr) -> Option<&String> {
+        let nodes = self.hosts.iter().map(|it| (it.ip, Some(&it.zone)));
+        let clients = self.clients.iter().map(|it| (it.ip, Some(&it.zone)));
+        let routers = self.routers.iter();
+        let routers = routers.map(|it| (it.address.ip(), it.zone.as_ref()));
+        let mut all = nodes.chain(clients).chain(routers);
+        all.find(|(at, _)| *at == ip)?.1
     }
 
     /// Advances the simulation by one step. Returns whether all clients have finished, and the nodes that stopped by

@@ -1,8 +1,8 @@
-//! The real regional router, on a host that belongs to no zone. For the faults of nodes, it is one of their clients.
+//! The real regional router, on a host of its own. For the faults of nodes, it is a client outside of all zones.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use zonemq_node::{RegionalRouter, RouterConfig};
+use zonemq_node::{MemoryBudget, RegionalRouter, RouterConfig};
 use zonemq_scenario::ClientAddress;
 use zonemq_world::AnyWorld;
 
@@ -11,25 +11,29 @@ use crate::cluster::signatures;
 use crate::cluster::software::API_PORT;
 use crate::world::SimWorld;
 
-const NAME: &str = "router";
-
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Router {
     pub(crate) address: SocketAddr,
     /// Which clients of a scenario use it.
     pub(crate) clients: ClientAddress,
+    /// The zone whose clients it serves, and whose distances it has. `None` if it serves all.
+    pub(crate) zone: Option<String>,
 }
 
 impl Cluster {
-    /// Starts the router with these addresses of nodes, and returns its own.
+    /// Starts a router with these addresses of nodes, and returns its own.
     pub(crate) fn start_router(
         &mut self,
         nodes: Vec<SocketAddr>,
         clients: ClientAddress,
+        zone: Option<String>,
     ) -> SocketAddr {
-        let address = SocketAddr::new(self.sim.lookup(NAME), API_PORT);
-        let world = SimWorld::new(self.seed, NAME, address.ip(), &self.fabric, &self.coverage);
-        self.sim.host(NAME, move || {
+        let name = zone
+            .as_ref()
+            .map_or_else(|| "router".to_owned(), |it| format!("router-{it}"));
+        let address = SocketAddr::new(self.sim.lookup(name.as_str()), API_PORT);
+        let world = SimWorld::new(self.seed, &name, address.ip(), &self.fabric, &self.coverage);
+        self.sim.host(name, move || {
             let config = RouterConfig {
                 address,
                 nodes: nodes.iter().map(|it| (*it).into()).collect(),
@@ -37,6 +41,7 @@ impl Cluster {
                 host_names: Vec::new(),
                 tls: false,
                 open_files: 1 << 16,
+                memory_budget: MemoryBudget::SMALLEST,
                 repeats: true,
                 traffic: None,
                 other_services: None,
@@ -47,7 +52,21 @@ impl Cluster {
                 std::future::pending().await
             }
         });
-        self.router = Some(Router { address, clients });
+        self.routers.push(Router {
+            address,
+            clients,
+            zone,
+        });
         address
+    }
+
+    /// The router for the clients of a zone.
+    pub(crate) fn router_of(&self, zone: &str) -> Option<&Router> {
+        let serves = |it: &&Router| it.zone.as_ref().is_none_or(|own| own == zone);
+        self.routers.iter().find(serves)
+    }
+
+    pub(crate) fn router_ips(&self) -> impl Iterator<Item = IpAddr> {
+        self.routers.iter().map(|it| it.address.ip())
     }
 }

@@ -67,13 +67,13 @@ impl Injector {
             .filter(|ip| !inside.contains(ip))
             .collect();
         let mut clients: Vec<IpAddr> = cluster.client_ips().collect();
-        let router = cluster.router.map(|it| it.address.ip());
-        if is_zone && router.is_none() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
+        let routers: Vec<IpAddr> = cluster.router_ips().collect();
+        if is_zone && routers.is_empty() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
             // Clients in the zone remain connected to it. All others are outside.
             let zone = &cluster.host(hosts[0]).zone;
             let (here, there): (Vec<IpAddr>, Vec<IpAddr>) = clients
                 .iter()
-                .partition(|ip| cluster.client_zone(**ip) == Some(zone));
+                .partition(|ip| cluster.zone_of(**ip) == Some(zone));
             inside.extend(here);
             nodes.extend(&there);
             clients = there;
@@ -99,10 +99,10 @@ impl Injector {
             Kind::CutClients => both(&inside, &clients, cut),
             Kind::LoseResponses => {
                 // As on real processes, the router's probes are spared, and its clients lose the responses of its node.
-                clients.retain(|it| Some(*it) != router);
-                inside.extend(
-                    router.filter(|_| cluster.leader().is_some_and(|it| hosts.contains(&it))),
-                );
+                clients.retain(|it| !routers.contains(it));
+                if cluster.leader().is_some_and(|it| hosts.contains(&it)) {
+                    inside.extend(routers);
+                }
                 vec![(inside, clients, swallowed)]
             }
             Kind::HalfOpen => both(&inside, &everyone, swallowed),
@@ -167,16 +167,9 @@ pub(super) fn why_no_effect(
     }
 }
 
-/// A link without faults. Clients are not affected by the distances between zones.
+/// A link without faults.
 fn healthy_link(network: &Network, cluster: &Cluster, from: IpAddr, to: IpAddr) -> LinkRule {
-    let zone = |ip| {
-        cluster
-            .hosts
-            .iter()
-            .find(|host| host.ip == ip)
-            .map(|host| &host.zone)
-    };
-    match (zone(from), zone(to)) {
+    match (cluster.zone_of(from), cluster.zone_of(to)) {
         (Some(from), Some(to)) if from != to => LinkRule {
             latency_millis: network.latency_millis(from, to),
             jitter_millis: network.jitter_millis,

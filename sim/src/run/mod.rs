@@ -18,7 +18,7 @@ use zonemq_history::{Verdict as Judged, judge};
 use zonemq_node::{Cooldown, RulesVersion};
 use zonemq_raft::{GroupId, Lease};
 use zonemq_report::{Node, Verdict, Violation};
-use zonemq_scenario::{Application, ClientAddress, DiskSettings, Load, Scenario};
+use zonemq_scenario::{Application, ClientAddress, DiskSettings, Load, Network, Scenario};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{ClientPool, NOT_SET_UP, SET_UP_TIMEOUT, verdict};
 use zonemq_world::World;
@@ -128,6 +128,7 @@ pub(crate) fn run(
     } else {
         pool.quiet_time()
     };
+    start_routers(&mut cluster, load, &scenario.network);
     let clients = (load, application.as_ref());
     let client_zones = start_clients(&mut cluster, &pool, clients, case, busy);
     if queue_groups > 0 {
@@ -199,6 +200,20 @@ fn length_of_work(scenario: &Scenario, case: &Case) -> anyhow::Result<Duration> 
         .unwrap_or(scenario.run.seconds))
 }
 
+/// If zones are apart, each gets a router, which pays the distances for its clients. A drawn application measures no
+/// latency, and runs faster with one.
+fn start_routers(cluster: &mut Cluster, load: &Load, network: &Network) {
+    let zones = match load.address {
+        ClientAddress::Zone => Vec::new(),
+        _ if load.drawn || !network.has_distances() => vec![None],
+        _ => Vec::from_iter(cluster.clients().iter().map(|it| Some(it.zone.clone()))),
+    };
+    for zone in zones {
+        let nodes = cluster.hosts.iter().map(|it| it.api).collect();
+        cluster.start_router(nodes, load.address, zone);
+    }
+}
+
 /// Returns the zone of each client.
 fn start_clients(
     cluster: &mut Cluster,
@@ -208,12 +223,6 @@ fn start_clients(
     busy: Duration,
 ) -> BTreeMap<String, String> {
     let (seed, calls) = (case.random_seed(), case.calls.as_ref());
-    if load.address != ClientAddress::Zone {
-        cluster.start_router(
-            cluster.hosts.iter().map(|it| it.api).collect(),
-            load.address,
-        );
-    }
     let (clients, operators) = if let Some(application) = application {
         application::tasks(cluster, pool, application, (seed, calls), busy)
     } else {

@@ -54,7 +54,7 @@ pub(crate) fn config(
     let (name, host) = place(cluster, number);
     ClientConfig {
         network: SimNetwork::new(&cluster.fabric, host.ip),
-        nodes: match cluster.router {
+        nodes: match cluster.router_of(&host.zone) {
             Some(router) if router.clients.is_regional(number) => vec![router.address].into(),
             _ => cluster.nodes.clone(),
         },

@@ -90,6 +90,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::ResumedInPartitions => regional::check_resumed_in_partitions(args.seed)?,
         GroupCheck::Repeats => regional::check_repeats(args.seed)?,
         GroupCheck::OtherCluster => regional::check_other_cluster(args.seed)?,
+        GroupCheck::SlowReaders => regional::check_slow_readers(args.seed)?,
         GroupCheck::Balance => regional::check_balance(args.seed)?,
         GroupCheck::SlowTransfer => slow_transfer::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,

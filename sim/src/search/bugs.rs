@@ -215,6 +215,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         | Bug::LateAttemptLeavesTheHome
         | Bug::RefusalOfRepeatPassedOn => "groups repeats",
         Bug::RouterMixesClusters => "groups other-cluster",
+        Bug::RouterWaitsWithMessages => "groups slow-readers",
         Bug::NearestPartitionFills => "groups balance",
         Bug::RepairNotKept => FLIPS,
         Bug::NumbersReusedAfterRecovery => "groups recovery",

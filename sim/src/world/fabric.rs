@@ -42,6 +42,8 @@ pub(super) struct FabricState {
     pub(super) replies: BTreeMap<(IpAddr, IpAddr), Passage>,
     /// The openers' ends of connections that were reset while their link held all packets.
     pub(super) reset: BTreeSet<SocketAddr>,
+    /// Hosts that read slowly, with their bytes per second on each connection.
+    pub(super) slow_readers: BTreeMap<IpAddr, usize>,
     /// Only a script has them.
     pub(super) gates: Option<Gates>,
 }
@@ -85,6 +87,14 @@ impl Fabric {
     /// its link works again, so that the repair shows at once.
     pub(crate) fn add_gates(&self) -> Gates {
         self.state.lock().gates.get_or_insert_default().clone()
+    }
+
+    /// Lets a host read its further connections slowly, so that their writers must wait, as for the window of TCP.
+    pub(crate) fn add_slow_reader(&self, host: IpAddr, bytes_per_second: usize) {
+        self.state
+            .lock()
+            .slow_readers
+            .insert(host, bytes_per_second);
     }
 
     /// Sets the rule for all packets from `from` to `to`.

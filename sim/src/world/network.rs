@@ -26,6 +26,8 @@ use crate::cluster::addresses::FIRST_PEER_PORT;
 /// Number of bytes that a reader takes from turmoil in advance.
 const INBOX_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 16 << 10;
+/// The most that a slow reader accepts in one write.
+const WINDOW_BYTES: usize = 32 << 10;
 
 /// The network of a host.
 #[derive(Clone, Debug)]
@@ -51,7 +53,12 @@ impl SimNetwork {
             .gates
             .clone()
             .filter(|_| port == FIRST_PEER_PORT);
+        let rate = self.fabric.state.lock().slow_readers.get(&peer).copied();
         SimStream {
+            window: rate.map(|bytes_per_second| Window {
+                bytes_per_second,
+                opens: Box::pin(sleep(Duration::ZERO)),
+            }),
             remote: inner.peer_addr().ok(),
             reset_on_drop: None,
             inner,
@@ -167,12 +174,20 @@ impl Drop for Reset {
     }
 }
 
+/// What a slow reader accepts next.
+struct Window {
+    bytes_per_second: usize,
+    opens: Pin<Box<Sleep>>,
+}
+
 /// A connection.
 pub(crate) struct SimStream {
     inner: turmoil::net::TcpStream,
     remote: Option<SocketAddr>,
     reset_on_drop: Option<Reset>,
     gate: Option<Gate>,
+    /// Present if the peer reads slowly.
+    window: Option<Window>,
     fabric: Fabric,
     me: IpAddr,
     peer: IpAddr,
@@ -353,8 +368,14 @@ impl AsyncWrite for SimStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-        bytes: &[u8],
+        mut bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if let Some(window) = &mut self.window {
+            ready!(window.opens.as_mut().poll(context));
+            bytes = &bytes[..bytes.len().min(WINDOW_BYTES)];
+            let micros = bytes.len() as u64 * 1_000_000 / window.bytes_per_second as u64;
+            window.opens = Box::pin(sleep(Duration::from_micros(micros)));
+        }
         let written = ready!(Pin::new(&mut self.inner).poll_write(context, bytes));
         if let (Some(gate), Ok(length)) = (&mut self.gate, &written) {
             gate.sent(&bytes[..*length]);
@@ -366,6 +387,11 @@ impl AsyncWrite for SimStream {
             }
             written => Poll::Ready(written),
         }
+    }
+
+    /// Without vectored writes, hyper would copy a response for a slow reader, and its memory would look free.
+    fn is_write_vectored(&self) -> bool {
+        self.window.is_some()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -154,6 +154,7 @@ fn scripted_checks_of_groups_pass() {
         "bad-link",
         "resumed-in-partitions",
         "other-cluster",
+        "slow-readers",
         "balance",
     ] {
         simulate(0, &["groups", check]);

@@ -6,6 +6,7 @@ use std::task::Poll;
 
 use axum::http::Response;
 use bytes::Bytes;
+use tokio::time::timeout;
 use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
@@ -16,7 +17,7 @@ use super::arn_lookup;
 use super::context::ApiContext;
 use super::service_call::Call;
 use super::template_queues::create_with_dead_letter_queue;
-use crate::body_memory::large_size;
+use crate::body_memory::{MEMORY_TIMEOUT, NO_MEMORY_FOR_RESPONSE, large_size};
 use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
 use crate::routing::repeatable::Repeatable;
@@ -190,7 +191,13 @@ async fn encode(
         _ => None,
     };
     let escaped = match escaped {
-        Some(bytes) => Some(Box::pin(router.responses.reserve_escaped(bytes)).await),
+        Some(bytes) => {
+            let reserving = timeout(MEMORY_TIMEOUT, router.responses.reserve_escaped(bytes));
+            let Ok(reserved) = Box::pin(reserving).await else {
+                return call.unavailable(NO_MEMORY_FOR_RESPONSE, request_id);
+            };
+            Some(reserved)
+        }
         None => None,
     };
     match (&reply, &mut call) {

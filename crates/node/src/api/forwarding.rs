@@ -18,8 +18,8 @@ use bytes::Bytes;
 use http_body_util::Full;
 use serde_json::Value;
 use tokio::time::timeout;
-use zonemq_sqs::OtherService;
 use zonemq_sqs::shared::signed_service;
+use zonemq_sqs::{OtherService, json_size};
 use zonemq_world::{AnyWorld, World};
 
 use super::context::ApiContext;
@@ -236,9 +236,8 @@ impl<'a> Forwarding<'a> {
         let why = match response {
             Ok(Ok((StatusCode::SERVICE_UNAVAILABLE, _))) => "it is not ready".to_owned(),
             Ok(Ok((status, body))) => {
-                return Ok(status
-                    .is_success()
-                    .then(|| serde_json::from_slice(&body).unwrap_or_default()));
+                let json = || json_size::parse(&body).unwrap_or_default();
+                return Ok(status.is_success().then(json));
             }
             Ok(Err(why)) => why,
             Err(_) => "it does not respond".to_owned(),

@@ -1,19 +1,25 @@
 //! Counts the views that can be large, such as the messages of a queue, in the memory for responses. Their size is not
 //! known before they are built, so each waits for a fixed amount, and keeps it until the client has the response.
 
+use std::time::Duration;
+
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
+use tokio::time::timeout;
 use zonemq_queue::message::Content;
 
 use crate::body_memory::BodyMemory;
+use crate::http::refusal::Refusal;
 
 /// A node with a budget of 2 GiB builds five views at once, and one with less than 768 MiB only one.
 const VIEW_BYTES: u64 = 24 << 20;
+/// How long a view waits for its turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The memory of a message attribute in a view, besides its text.
 const ATTRIBUTE_BYTES: usize = 512;
 
@@ -34,7 +40,10 @@ pub(crate) async fn in_turn(
     request: Request,
     next: Next,
 ) -> Response {
-    let reserved = memory.reserve_escaped(VIEW_BYTES).await;
+    let Ok(reserved) = timeout(TURN_TIMEOUT, memory.reserve_escaped(VIEW_BYTES)).await else {
+        return Refusal::unavailable("other large views hold the memory for responses: try again")
+            .into_response();
+    };
     let (head, body) = next.run(request).await.into_parts();
     let body = if body.size_hint().exact().is_some() {
         // A body that is complete in memory cannot fail.

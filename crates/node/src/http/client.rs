@@ -5,12 +5,14 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest, handshake};
+use hyper::client::conn::http1::{self, Builder, SendRequest};
 use hyper_util::rt::TokioIo;
 use zonemq_world::{Address, AnyStream, AnyWorld, Network, World};
 
 /// The maximum size of a response body in [`send_request`]. Real responses are far smaller.
 const MAX_RESPONSE_BYTES: usize = 8 << 20;
+/// The limit of the read buffer, which an idle connection keeps. hyper's own limit is 400 kB.
+const MAX_BUFFER_BYTES: usize = 64 << 10;
 
 /// Sends a request on a new connection, and reads the response. Redirects are not followed.
 pub(crate) async fn send_request(
@@ -41,7 +43,11 @@ type Driver = http1::Connection<TokioIo<AnyStream>, Full<Bytes>>;
 
 impl Connection {
     pub(crate) async fn open(stream: AnyStream) -> Result<Connection, String> {
-        let opened = handshake(TokioIo::new(stream)).await;
+        let mut builder = Builder::new();
+        let opening = builder
+            .max_buf_size(MAX_BUFFER_BYTES)
+            .handshake(TokioIo::new(stream));
+        let opened = opening.await;
         let (sender, driver) = opened.map_err(|error| error.to_string())?;
         let driver = Some(driver);
         Ok(Connection { sender, driver })

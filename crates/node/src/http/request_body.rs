@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use zonemq_sqs::Unreadable;
 
 use crate::admission::Admission;
-use crate::body_memory::{BodyMemory, Reservation, SMALL_BYTES};
+use crate::body_memory::{BodyMemory, MEMORY_TIMEOUT, Reservation, SMALL_BYTES};
 
 /// The maximum size of a request body. A message of 1 MiB may need six times as much in JSON escapes; the rest is for other
 /// fields.
@@ -29,8 +29,6 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_DRAINED_BYTES: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a large request waits for memory that is held by requests in execution, as opposed to slow uploads.
-const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often a waiting request checks whether the memory is held by uploads or by requests in execution.
 const MEMORY_CHECK: Duration = Duration::from_millis(250);
 

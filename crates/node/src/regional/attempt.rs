@@ -5,22 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::header::EXPECT;
+use axum::http::header::{CONTENT_LENGTH, EXPECT};
 use axum::http::{Request, Response, Version};
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{Stream, StreamExt, stream};
 use http_body_util::Full;
-use hyper::body::Body as _;
+use hyper::body::{Body as _, Incoming};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 use zonemq_keys::RouterKey;
 
 use super::caller::Caller;
-use super::link::client::{Link, NoResponse};
+use super::link::client::{LargeBody, Link, LinkBody, NoResponse};
 use super::monitor::Choice;
 use super::ranking::Reach;
+use super::response_memory::{ResponseMemory, Room, WINDOW_BYTES};
 use super::upstream::Upstream;
-use crate::body_memory::{BodyMemory, SMALL_BYTES};
+use crate::body_memory::{Reservation, SMALL_BYTES};
 use crate::http::client::Connection;
 
 /// After the start, requests wait up to this long for the first node to answer its probe.
@@ -33,7 +34,7 @@ pub(super) struct Nodes {
     pub(super) started: Instant,
     pub(super) keys: Arc<[RouterKey]>,
     pub(super) choice: watch::Receiver<Choice>,
-    pub(super) responses: BodyMemory,
+    pub(super) responses: ResponseMemory,
 }
 
 /// How a request travels to its node.
@@ -48,8 +49,22 @@ pub(super) enum Content {
     /// A body that was read completely before it is passed on. If the node fails, the client gets 503 and not half a
     /// response.
     Whole(Bytes),
-    /// A body of unknown length, such as the event stream of the console.
+    /// A body that does not fit into the memory, or whose length is unknown, such as the event stream of the console.
     Stream(Body),
+}
+
+impl Content {
+    /// A body of these parts, which keeps its reservation until the client has all of them.
+    fn streamed(
+        parts: impl Stream<Item = io::Result<Bytes>> + Send + 'static,
+        reserved: Option<Reservation>,
+    ) -> Content {
+        Content::Stream(Body::from_stream(parts.map(move |part| {
+            // The closure owns the reservation, and lives as long as the body.
+            let _ = &reserved;
+            part
+        })))
+    }
 }
 
 impl Nodes {
@@ -121,14 +136,41 @@ impl Nodes {
     ) -> Result<Response<Content>, NoResponse> {
         match way {
             Way::Link(link) => {
-                let response = link.exchange(request, &caller, &self.responses).await;
-                Ok(response?.map(Content::Whole))
+                let (head, body) = link.exchange(request, &caller).await?.into_parts();
+                match body {
+                    LinkBody::Small(body) => Ok(Response::from_parts(head, Content::Whole(body))),
+                    LinkBody::Large(body) => {
+                        Box::pin(self.pull(Response::from_parts(head, body))).await
+                    }
+                }
             }
             Way::Http(connection) => {
                 let response = self.over_http(node, *connection, request, caller, needed);
-                Box::pin(response).await.map_err(NoResponse::Failed)
+                Box::pin(response).await
             }
         }
+    }
+
+    /// Fetches a large body over its link.
+    async fn pull(&self, response: Response<LargeBody>) -> Result<Response<Content>, NoResponse> {
+        let (mut head, body) = response.into_parts();
+        let length = body.length();
+        let room = self.responses.room_for(length as u64).await;
+        let content = match room.ok_or(NoResponse::NoMemory)? {
+            Room::Whole(reserved) => Content::Whole(reserved.keep_with(body.whole().await?)),
+            Room::Window(reserved) => {
+                head.headers.insert(CONTENT_LENGTH, length.into());
+                let parts = stream::unfold(body, async |mut body| {
+                    let part = body.next_part(WINDOW_BYTES).await?;
+                    Some((
+                        part.map_err(|_| io::Error::other("the node has failed")),
+                        body,
+                    ))
+                });
+                Content::streamed(parts, Some(reserved))
+            }
+        };
+        Ok(Response::from_parts(head, content))
     }
 
     async fn over_http(
@@ -138,7 +180,7 @@ impl Nodes {
         request: &Request<Bytes>,
         caller: Caller,
         needed: Reach,
-    ) -> Result<Response<Content>, String> {
+    ) -> Result<Response<Content>, NoResponse> {
         let mut request = request.clone().map(Full::new);
         // The router has the whole body already, so the node need not send `100 Continue`.
         request.headers_mut().remove(EXPECT);
@@ -152,10 +194,10 @@ impl Nodes {
         let result = tokio::select! {
             biased;
             result = exchange(node, connection, request, needed, &self.responses) => result,
-            () = node.until_left(needed) => Err("it is paused, or cut off".to_owned()),
-            Some(why) = has_no_lease => Err(why),
+            () = node.until_left(needed) => Err(NoResponse::Failed("it is paused, or cut off".to_owned())),
+            Some(why) = has_no_lease => Err(NoResponse::Failed(why)),
         };
-        if let (Err(_), Some(lease)) = (&result, lease) {
+        if let (Err(NoResponse::Failed(_)), Some(lease)) = (&result, lease) {
             node.end_lease(lease);
         }
         result
@@ -169,33 +211,54 @@ async fn exchange(
     mut connection: Connection,
     request: Request<Full<Bytes>>,
     needed: Reach,
-    memory: &BodyMemory,
-) -> Result<Response<Content>, String> {
-    let (head, body) = connection.send(request).await?.into_parts();
-    let content = if let Some(length) = body.size_hint().exact() {
-        // While the router waits for memory, the response stays at the node, which slows down its own large responses.
-        let _reserved = match length {
-            ..=SMALL_BYTES => None,
-            _ => Some(Box::pin(memory.reserve(length)).await),
-        };
-        let length = usize::try_from(length).unwrap_or(usize::MAX);
-        let whole = connection.read(body, length).await?;
-        // After an HTTP/1.0 response, hyper would send all later requests on this connection as HTTP/1.0, so it is not
-        // reused.
-        if head.version != Version::HTTP_10 {
-            node.keep(connection);
-        }
-        Content::Whole(memory.count(whole))
-    } else {
-        let state = (node.clone(), connection, body);
-        let parts = stream::unfold(state, move |(node, mut connection, mut body)| async move {
-            let part = tokio::select! {
-                part = connection.read_part(&mut body) => part?,
-                () = node.until_left(needed) => Err("the node does not respond".to_owned()),
-            };
-            Some((part.map_err(io::Error::other), (node, connection, body)))
-        });
-        Content::Stream(Body::from_stream(parts))
+    memory: &ResponseMemory,
+) -> Result<Response<Content>, NoResponse> {
+    let response = connection.send(request).await;
+    let (head, body) = response.map_err(NoResponse::Failed)?.into_parts();
+    let Some(length) = body.size_hint().exact() else {
+        let parts = parts_of(node.clone(), connection, body, needed);
+        return Ok(Response::from_parts(head, Content::streamed(parts, None)));
     };
-    Ok(Response::from_parts(head, content))
+    let reserved = match length {
+        ..=SMALL_BYTES => None,
+        _ => match Box::pin(memory.room_for(length)).await {
+            Some(Room::Whole(reserved)) => Some(reserved),
+            Some(Room::Window(reserved)) => {
+                let parts = parts_of(node.clone(), connection, body, needed);
+                let content = Content::streamed(parts, Some(reserved));
+                return Ok(Response::from_parts(head, content));
+            }
+            None => return Err(NoResponse::NoMemory),
+        },
+    };
+    let length = usize::try_from(length).unwrap_or(usize::MAX);
+    let whole = connection.read(body, length).await;
+    let whole = whole.map_err(NoResponse::Failed)?;
+    // After an HTTP/1.0 response, hyper would send all later requests on this connection as HTTP/1.0, so it is not
+    // reused.
+    if head.version != Version::HTTP_10 {
+        node.keep(connection);
+    }
+    let whole = match reserved {
+        Some(reserved) => reserved.keep_with(whole),
+        None => whole,
+    };
+    Ok(Response::from_parts(head, Content::Whole(whole)))
+}
+
+/// The parts of a body, which are read from the connection as they are asked for.
+fn parts_of(
+    node: Arc<Upstream>,
+    connection: Connection,
+    body: Incoming,
+    needed: Reach,
+) -> impl Stream<Item = io::Result<Bytes>> {
+    let state = (node, connection, body);
+    stream::unfold(state, move |(node, mut connection, mut body)| async move {
+        let part = tokio::select! {
+            part = connection.read_part(&mut body) => part?,
+            () = node.until_left(needed) => Err("the node does not respond".to_owned()),
+        };
+        Some((part.map_err(io::Error::other), (node, connection, body)))
+    })
 }

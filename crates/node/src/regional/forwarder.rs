@@ -32,6 +32,7 @@ use crate::api::emulator_connections::EmulatorConnections;
 use crate::api::forwarding::{Forwarding, ServiceCall, is_for_other_service};
 use crate::api::handler::request_id;
 use crate::api::service_call::Failure;
+use crate::body_memory::NO_MEMORY_FOR_RESPONSE;
 use crate::config::{OtherServices, PlainHttp};
 use crate::http::early_close::CloseGuard;
 use crate::http::origin_check::OriginCheck;
@@ -181,6 +182,8 @@ impl Forwarder {
                     may_use_link = false;
                     continue;
                 }
+                // Another node would return the same messages, only later.
+                Err(NoResponse::NoMemory) => return Err(NO_MEMORY_FOR_RESPONSE.to_owned()),
                 Err(NoResponse::Failed(why)) => format!(
                     "The node at {at} failed during this request ({why}). The request was not acknowledged, but may \
                      still take effect; it may be sent again."

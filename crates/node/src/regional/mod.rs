@@ -12,6 +12,7 @@ mod operations;
 pub(crate) mod probe;
 mod ranking;
 mod repeats;
+mod response_memory;
 pub(crate) mod router;
 mod standby;
 pub(crate) mod traffic;

@@ -18,6 +18,7 @@ use super::attempt::Nodes;
 use super::forwarder::Forwarder;
 use super::monitor::{Choice, Monitor, fetch_certificate};
 use super::repeats::Sessions;
+use super::response_memory::ResponseMemory;
 use super::standby::Standby;
 use super::traffic::Traffic;
 use crate::api::emulator_connections::EmulatorConnections;
@@ -32,7 +33,7 @@ use crate::http::protocols::Protocols;
 use crate::http::request_body::RequestBodies;
 use crate::http::server;
 use crate::http::tls_acceptor::TlsServer;
-use crate::memory_budget::MAX_BODIES_BYTES;
+use crate::memory_budget::MemoryBudget;
 use crate::tls::certificate::ShownCertificate;
 
 /// The configuration of a [`RegionalRouter`].
@@ -50,6 +51,8 @@ pub struct RouterConfig {
     pub tls: bool,
     /// The process's limit of open files, from which the limit of client connections is derived.
     pub open_files: usize,
+    /// The memory that the router may use, from which its limits for bodies and connections are derived.
+    pub memory_budget: MemoryBudget,
     /// Whether the router repeats sends and other requests at the next node if theirs fails. Without this, their clients get
     /// status 503, which tests their own retries. Long polls move on in either case.
     pub repeats: bool,
@@ -109,7 +112,8 @@ impl RegionalRouter {
             TlsServer::new(shown).map_err(StartError::Tls)
         });
         let tls = tls.transpose()?;
-        let responses = BodyMemory::new(MAX_BODIES_BYTES);
+        let bodies_bytes = config.memory_budget.bodies_bytes_of_router();
+        let responses = BodyMemory::new(bodies_bytes);
         let forwarder = Arc::new(Forwarder {
             sessions: Sessions::new(world.random(), config.repeats),
             world,
@@ -119,9 +123,12 @@ impl RegionalRouter {
                 started: Instant::now(),
                 keys,
                 choice,
-                responses: responses.clone(),
+                responses: ResponseMemory {
+                    pools: responses.clone(),
+                    is_observed: config.traffic.is_some(),
+                },
             },
-            request_bodies: RequestBodies::new(MAX_BODIES_BYTES),
+            request_bodies: RequestBodies::new(bodies_bytes),
             traffic: config.traffic,
             emulator_connections: EmulatorConnections::default(),
             other_services: config
@@ -129,7 +136,8 @@ impl RegionalRouter {
                 .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
         });
         let answer = move |caller, request, guard| forwarder.clone().answer(caller, request, guard);
-        let limit = ConnectionLimit::new(FileDescriptors::clients_of_router(config.open_files));
+        let clients = FileDescriptors::clients_of_router(config.open_files);
+        let limit = ConnectionLimit::new(clients.min(config.memory_budget.connections()));
         let (stop, stopping) = watch::channel(false);
         let mut serving = JoinSet::new();
         serving.spawn(server::serve(

@@ -19,6 +19,7 @@ use super::concurrency_limit::{ConcurrencyLimit, Load, Round};
 use super::server_address::Server;
 use super::tls::Tls;
 use crate::http::client::Connection;
+use crate::memory_budget::MemoryBudget;
 use crate::tls::authorities::Authorities;
 
 /// The upper bound of the limit for concurrent requests to all hosts together.
@@ -49,8 +50,9 @@ struct OpenRequests {
 }
 
 impl Hosts {
-    pub(super) fn new(open_files: usize, tls: Arc<Tls>) -> Hosts {
-        let limit = (open_files / OPEN_FILES_DIVISOR).clamp(MIN_REQUESTS, MAX_REQUESTS);
+    pub(super) fn new(open_files: usize, budget: MemoryBudget, tls: Arc<Tls>) -> Hosts {
+        let fitting = (open_files / OPEN_FILES_DIVISOR).min(budget.deliveries());
+        let limit = fitting.clamp(MIN_REQUESTS, MAX_REQUESTS);
         Hosts {
             by_origin: Mutex::default(),
             open: Arc::new(OpenRequests {
@@ -249,7 +251,7 @@ mod tests {
     use super::*;
 
     fn hosts() -> Hosts {
-        Hosts::new(0, Arc::default())
+        Hosts::new(0, MemoryBudget::SMALLEST, Arc::default())
     }
 
     #[tokio::test]

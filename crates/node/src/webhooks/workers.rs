@@ -34,7 +34,11 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
     );
     let tls = Arc::new(Tls::default());
     loop {
-        let hosts = Hosts::new(node.config.open_files, tls.clone());
+        let hosts = Hosts::new(
+            node.config.open_files,
+            node.config.memory_budget,
+            tls.clone(),
+        );
         // The workers are aborted when this set is dropped.
         let mut tasks = JoinSet::new();
         let mut workers = Workers::new();

@@ -3,16 +3,18 @@
 mod folder;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::num::NonZero;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use zonemq_node::Member;
+use zonemq_node::{Member, MemoryBudget};
 use zonemq_workload::Credentials;
 use zonemq_world::{Random, World, real::RealWorld};
 
 pub(crate) use self::folder::DataFolder;
 use crate::failure::Failure;
 use crate::files::key_file;
+use crate::local::memory_limit;
 use crate::local::ports::check_free;
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::ServiceArgs;
@@ -62,6 +64,9 @@ pub(crate) struct Cluster {
     /// Who can connect to the nodes.
     #[serde(default)]
     pub(crate) audience: Audience,
+    /// Whether other machines can connect over IPv6 too, if they are part of the audience.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) listens_on_ipv6: bool,
     /// Whether its data is deleted when it stops.
     #[serde(default)]
     pub(crate) temporary: bool,
@@ -179,6 +184,7 @@ impl Cluster {
             follows_up: false,
             service: service.clone(),
             audience: Audience::default(),
+            listens_on_ipv6: false,
             temporary: false,
             is_measured: false,
             regional: None,
@@ -186,6 +192,24 @@ impl Cluster {
             other_services: OtherServicesArgs::default(),
             nodes,
         })
+    }
+
+    /// The options from which a node or the router finds its memory budget.
+    pub(crate) fn memory_options(&self) -> [String; 2] {
+        match self.service.memory_budget {
+            Some(bytes) => ["--memory-budget".to_owned(), bytes.to_string()],
+            None => [
+                "--nodes-on-machine".to_owned(),
+                self.nodes.len().to_string(),
+            ],
+        }
+    }
+
+    /// The memory budget of each process of this cluster. Fails if the limits are too low.
+    pub(crate) fn memory_budget(&self) -> Result<MemoryBudget, Failure> {
+        let given = self.service.memory_budget;
+        let sharing = NonZero::new(self.nodes.len() as u64).filter(|_| given.is_none());
+        memory_limit::budget(given, sharing.unwrap_or(NonZero::<u64>::MIN))
     }
 
     /// Checks that the options of `up` match the existing cluster.
@@ -249,7 +273,7 @@ impl Cluster {
     pub(crate) fn endpoint(&self, address: SocketAddr) -> String {
         let scheme = match self.service.tls {
             Some(Tls::Auto) => "https",
-            None => "http",
+            Some(Tls::Off) | None => "http",
         };
         format!("{scheme}://{address}")
     }

@@ -1,7 +1,7 @@
 //! Starts node processes, sends them signals, and waits until they have ended.
 
 use std::fs::OpenOptions;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -19,8 +19,9 @@ use zonemq_world::real::RealWorld;
 use crate::files::durable_file;
 use crate::files::node_folder::holder;
 use crate::local::cluster::{Audience, Cluster, DataFolder, LocalNode};
+use crate::local::memory_limit;
 use crate::options::topics::PRIVATE_NETWORKS;
-use crate::options::{Switch, Tls, word};
+use crate::options::{Switch, word};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -95,14 +96,11 @@ pub(crate) fn start(
     if let Some(switch) = cluster.service.sync_end_mark {
         command.args(["--sync-end-mark", &word(&switch)]);
     }
-    match cluster.service.memory_budget {
-        Some(bytes) => command.args(["--memory-budget", &bytes.to_string()]),
-        None => command.args(["--nodes-on-machine", &cluster.nodes.len().to_string()]),
-    };
+    command.args(cluster.memory_options());
     if let Some(auth) = cluster.service.auth {
         command.args(["--auth", &word(&auth)]);
     }
-    if let Some(Tls::Auto) = cluster.service.tls {
+    if cluster.service.has_tls() {
         command.args(["--tls", "auto"]);
     }
     command.arg("--cluster-key").arg(folder.key_file());
@@ -130,7 +128,12 @@ pub(crate) fn start(
         command.args(["--member", &member.member().to_string()]);
     }
     if cluster.audience.is_remote() {
-        let everywhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, node.api.port()));
+        let everywhere = if cluster.listens_on_ipv6 {
+            // This socket takes IPv4 too.
+            SocketAddr::from((Ipv6Addr::UNSPECIFIED, node.api.port()))
+        } else {
+            SocketAddr::from((Ipv4Addr::UNSPECIFIED, node.api.port()))
+        };
         command.args(["--listen", &everywhere.to_string()]);
     }
     if cluster.audience == Audience::Tests {
@@ -196,8 +199,7 @@ pub(crate) fn in_background(subcommand: &str, log_file: &Path) -> anyhow::Result
 /// together. With more threads than cores, each hop of a request between two threads costs a wake-up, which is a
 /// quarter of the time of a single send.
 fn threads_per_node() -> NonZero<usize> {
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    NonZero::new(cores / 2).unwrap_or(NonZero::<usize>::MIN)
+    NonZero::new(memory_limit::usable_cores() / 2).unwrap_or(NonZero::<usize>::MIN)
 }
 
 pub(crate) fn log_file(folder: &DataFolder, node: &LocalNode) -> PathBuf {

@@ -5,6 +5,7 @@ pub(crate) mod children;
 pub(crate) mod cluster;
 pub(crate) mod hints;
 pub(crate) mod launch;
+pub(crate) mod memory_limit;
 pub(crate) mod ministack;
 pub(crate) mod open_files;
 pub(crate) mod parent_process;

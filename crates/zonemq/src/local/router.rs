@@ -1,13 +1,16 @@
 //! The router of a local cluster, which serves its regional address.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use nix::sys::signal::Signal;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 use zonemq_node::{RegionalRouter, RouterConfig, Traffic};
 use zonemq_world::AnyWorld;
-use zonemq_world::real::RealWorld;
 
 use crate::failure::Failure;
 use crate::files::key_file;
@@ -99,7 +102,8 @@ pub(crate) async fn start(
         .arg("--lock")
         .arg(folder.router_lock())
         .args(cluster.nodes.iter().map(|it| format!("--node={}", it.api)))
-        .args(cluster.service.tls.map(|_| "--tls=auto"))
+        .args(cluster.service.has_tls().then_some("--tls=auto"))
+        .args(cluster.memory_options())
         .args(cluster.other_services.words());
     if cluster.other_services.other_services.is_some() {
         // For the origin check of the calls that it passes on itself.
@@ -123,21 +127,28 @@ pub(crate) async fn start(
     started.with_context(|| format!("its log is {}", log_file.display()))
 }
 
-/// Starts the router of a running cluster again, if it has died.
+/// Starts the router of a running cluster again, if it has died or is stopping.
 pub(crate) async fn start_dead(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
-    match cluster.regional {
-        Some(address) if folder.router_pid()?.is_none() => {
-            start(folder, cluster, address, Lifetime::in_running(folder)?).await
+    let Some(address) = cluster.regional else {
+        return Ok(());
+    };
+    if let Some(pid) = folder.router_pid()? {
+        launch::signal(pid, Signal::SIGCONT)?;
+        // A router that stops closes its port at once, and keeps its lock until its last request has ended.
+        match timeout(START_TIMEOUT, TcpStream::connect(address)).await {
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => stop(folder).await?,
+            _ => return Ok(()),
         }
-        _ => Ok(()),
     }
+    start(folder, cluster, address, Lifetime::in_running(folder)?).await
 }
 
-/// Starts a router in this process, on this port or else on a free one. It reports to `traffic`.
+/// Starts a router in this process, with the network of this world, on this port or else on a free one. It
+/// reports to `traffic`.
 pub(crate) async fn start_here(
     folder: &DataFolder,
     cluster: &Cluster,
-    port: u16,
+    (world, port): (AnyWorld, u16),
     repeats: bool,
     traffic: Option<mpsc::Sender<Traffic>>,
 ) -> Result<RegionalRouter, Failure> {
@@ -150,13 +161,14 @@ pub(crate) async fn start_here(
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
         keys: vec![key],
         host_names: Vec::new(),
-        tls: cluster.service.tls.is_some(),
+        tls: cluster.service.has_tls(),
         open_files: open_files::raise_limit()?,
+        memory_budget: cluster.memory_budget()?,
         repeats,
         traffic,
         other_services: other_services.map(|to| (to, cluster.service.host_names.clone())),
     };
-    let router = RegionalRouter::start(AnyWorld::new(RealWorld::new()), config).await;
+    let router = RegionalRouter::start(world, config).await;
     let router = router.context("the router cannot be started")?;
     until_it_serves(router.address()).await?;
     Ok(router)
@@ -173,7 +185,7 @@ async fn until_it_serves(address: SocketAddr) -> anyhow::Result<()> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let served = tokio::time::timeout(START_TIMEOUT, asking).await;
+    let served = timeout(START_TIMEOUT, asking).await;
     served.context("the router reaches no node")
 }
 

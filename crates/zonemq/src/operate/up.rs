@@ -2,6 +2,7 @@
 
 mod functions;
 mod other_services;
+mod protections;
 mod restore;
 mod supervision;
 
@@ -17,6 +18,7 @@ use zonemq_faults::chaos::Behaviour;
 use zonemq_node::Setup;
 
 use self::other_services::{OtherServices, until_emulator_responds};
+use self::protections::Protections;
 pub(crate) use self::restore::RestoreArgs;
 use self::supervision::{supervise, wait_until_ready};
 use crate::client::operator::local_client;
@@ -76,7 +78,7 @@ pub(crate) struct UpArgs {
     /// Let other machines and containers connect. Clients must sign their requests then, unless you add --auth off
     #[arg(long)]
     pub(crate) listen: bool,
-    /// File with the KMS keys that queues and topics may name, as for `zonemq node`
+    /// File with the KMS keys that queues and topics may name, as for `zonemq node`. `none` forgets that of the last start
     #[arg(long, value_name = "FILE")]
     pub(crate) kms_keys: Option<std::path::PathBuf>,
     #[command(flatten)]
@@ -84,6 +86,9 @@ pub(crate) struct UpArgs {
     /// Who can connect, unless --listen decides that
     #[arg(skip)]
     pub(crate) audience: Audience,
+    /// Whether they can connect over IPv6 too
+    #[arg(skip)]
+    pub(crate) listens_on_ipv6: bool,
     /// The behaviour of chaos that is on from the start
     #[arg(skip)]
     pub(crate) chaos: Option<Behaviour>,
@@ -208,7 +213,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         wait_until_ready(&folder, &cluster, &mut children).await?;
         cluster.formed = true;
         folder.save(&cluster)?;
-        if cluster.service.tls.is_some() {
+        if cluster.service.has_tls() {
             ca::save(&folder, &cluster).await?;
         }
         // Before the init scripts, whose functions call the regional address.
@@ -372,6 +377,15 @@ async fn prepare_cluster(
     router::stop(folder).await?;
     let (audience, mut service) = (args.audience(), args.service());
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
+    let mut kms_keys = args.kms_keys.clone();
+    if let Some(last) = stored.filter(|_| !audience.is_of_tests()) {
+        let given = Protections {
+            service: &mut service,
+            kms_keys: &mut kms_keys,
+        };
+        protections::announce(&given.complete_from(last), args.json);
+    }
+    let kms_keys = protections::file_of_kms_keys(kms_keys)?;
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
     plan.choose_names(&mut service, args.given, stored);
     let cluster = match &existing {
@@ -394,30 +408,18 @@ async fn prepare_cluster(
         name_cluster(&old.name, format_args!("in {}", folder.path().display()));
         folder.clear()?;
     }
-    if args
-        .kms_keys
-        .as_ref()
-        .is_some_and(|keys| keys.exists() && !keys.is_file())
-    {
-        return Err(Failure::usage(
-            "--kms-keys must be a regular file, and no pipe: each node reads it at every start",
-        ));
-    }
-    let kms_keys = args
-        .kms_keys
-        .as_deref()
-        .map(std::path::absolute)
-        .transpose();
     let mut cluster = Cluster {
         service,
         audience,
         temporary: args.temporary,
         is_measured: args.measured,
         follows_up: !args.detach,
-        kms_keys: kms_keys.context("the file of --kms-keys has no valid path")?,
+        kms_keys,
+        listens_on_ipv6: args.listens_on_ipv6,
         other_services,
         ..cluster
     };
+    cluster.memory_budget()?;
     ports::are_free(&cluster).await?;
     if !args.temporary && !audience.is_of_tests() {
         let (address, warning) = router::choose_address(&cluster, args.regional_port).await?;

@@ -2,7 +2,7 @@
 
 pub(crate) mod environment;
 pub(crate) mod members;
-mod memory_size;
+pub(crate) mod memory_size;
 pub(crate) mod other_services;
 pub(crate) mod service;
 pub(crate) mod topics;
@@ -143,6 +143,8 @@ pub(crate) enum Auth {
 pub(crate) enum Tls {
     /// From the cluster's own CA
     Auto,
+    /// No TLS, also if the last `up` had it
+    Off,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]

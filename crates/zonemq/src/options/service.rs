@@ -96,7 +96,7 @@ pub(crate) struct ServiceArgs {
     pub(crate) auth: Option<Auth>,
     /// Accept TLS from clients on the same port as plain HTTP, with certificates of the cluster's own CA. `zonemq ca`
     /// prints the CA certificate
-    #[arg(help_heading = SECURITY, long, value_name = "AUTO", env = "ZONEMQ_TLS")]
+    #[arg(help_heading = SECURITY, long, value_name = "AUTO|OFF", env = "ZONEMQ_TLS")]
     #[serde(default)]
     pub(crate) tls: Option<Tls>,
     #[command(flatten)]
@@ -105,6 +105,10 @@ pub(crate) struct ServiceArgs {
 }
 
 impl ServiceArgs {
+    pub(crate) fn has_tls(&self) -> bool {
+        self.tls == Some(Tls::Auto)
+    }
+
     /// For `cluster.json` files of releases without this option.
     fn default_scrub_pause() -> DurationArg {
         DurationArg(NodeConfig::SCRUB_PAUSE)

@@ -12,7 +12,6 @@ use zonemq_node::{Certificate, ClientTls, ShownCertificate};
 
 use crate::failure::Failure;
 use crate::files::text_file;
-use crate::options::Tls;
 use crate::server::args::NodeArgs;
 use crate::server::certificate_expiry::{Expiry, ExpiryReminder};
 
@@ -24,24 +23,24 @@ const MAX_BYTES: u64 = 1 << 20;
 /// The certificate for clients according to the options. Files are watched from now on.
 pub(crate) fn client_tls(args: &NodeArgs, keys: &[ClusterKey]) -> Result<ClientTls, Failure> {
     let files = args.tls_cert.as_deref().zip(args.tls_key.as_deref());
-    match (args.service.tls, files) {
+    match (args.service.has_tls(), files) {
         // A single node has a key of its own.
-        (Some(Tls::Auto), _) if keys.is_empty() && args.members.len() > 1 => Err(Failure::usage(
+        (true, _) if keys.is_empty() && args.members.len() > 1 => Err(Failure::usage(
             "--tls auto needs a cluster key, which protects the private key of the cluster's CA: create one \
              with `zonemq cluster-key > cluster.key`, and start each node with --cluster-key cluster.key",
         )),
-        (Some(Tls::Auto), _) => Ok(ClientTls::Auto),
-        (None, Some((certificate, key))) => {
+        (true, _) => Ok(ClientTls::Auto),
+        (false, Some((certificate, key))) => {
             let files = CertificateFiles {
                 certificate: certificate.to_owned(),
                 key: key.to_owned(),
             };
             Ok(ClientTls::Given(files.show()?))
         }
-        (None, None) if args.require_tls => Err(Failure::usage(
+        (false, None) if args.require_tls => Err(Failure::usage(
             "--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key",
         )),
-        (None, None) => Ok(ClientTls::Off),
+        (false, None) => Ok(ClientTls::Off),
     }
 }
 

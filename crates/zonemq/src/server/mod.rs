@@ -1,12 +1,11 @@
 //! `zonemq node`: runs a node until it receives a stop signal, or its disk fails.
 
-mod allocator;
+pub(crate) mod allocator;
 pub(crate) mod args;
 mod certificate_expiry;
 mod certificate_files;
 mod joining;
 mod log;
-mod memory_limit;
 mod peer_keys;
 pub(crate) mod router;
 pub(crate) mod threads;
@@ -57,6 +56,7 @@ use crate::files::key_file::read_secret;
 use crate::files::node_folder::{
     last_key, lock_folder, marks, own_key_file, store_folder, test_server_file,
 };
+use crate::local::memory_limit;
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
 use crate::local::stopped_nodes::FaultsFile;
@@ -110,6 +110,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let tls = certificate_files::client_tls(&args, &keys.cluster)?;
     check_keyless(&args, &me, &keys).map_err(Failure::usage)?;
     let open_files = open_files::raise_limit()?;
+    let memory_budget = memory_limit::budget(args.service.memory_budget, args.nodes_on_machine)?;
     // The lock must be held until the process has ended, not only until its tasks are dropped.
     let _held = ManuallyDrop::new(match held {
         Some(held) => held,
@@ -133,7 +134,14 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         tls,
         faults: active_faults(&args, book)?,
         webhooks_ca: args.service.topics.authorities()?,
-        ..config(&args, &me, keys, open_files, progress.clone())
+        ..config(
+            &args,
+            &me,
+            keys,
+            open_files,
+            memory_budget,
+            progress.clone(),
+        )
     };
     let node = Node::open(AnyWorld::new(world), config);
     let node = tokio::select! {
@@ -243,12 +251,9 @@ fn config(
     me: &Member,
     keys: Keys,
     open_files: usize,
+    memory_budget: MemoryBudget,
     progress: Progress,
 ) -> NodeConfig {
-    let memory_budget = match args.service.memory_budget {
-        Some(bytes) => MemoryBudget(bytes),
-        None => memory_limit::default_budget(args.nodes_on_machine),
-    };
     let other_services = args
         .other_services
         .for_server(keys.cluster.first(), crate::terminal::output::text);

@@ -12,12 +12,13 @@ use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, AnyWorld};
 
 use super::args::{LogFormat, threads};
-use super::log;
+use super::{allocator, log};
 use crate::failure::Failure;
 use crate::files::{key_file, lock};
-use crate::local::open_files;
 use crate::local::parent_process::{parent_ended, removed};
+use crate::local::{memory_limit, open_files};
 use crate::options::Tls;
+use crate::options::memory_size::memory_size;
 use crate::options::other_services::{OtherServicesArgs, hidden};
 use crate::terminal::output;
 use crate::terminal::stop_signal::StopSignal;
@@ -51,7 +52,7 @@ pub(crate) struct RouterArgs {
     #[arg(long, value_name = "FILE", env = "ZONEMQ_CLUSTER_KEY")]
     cluster_key: Option<PathBuf>,
     /// Accept TLS too, with a certificate from nodes that have --tls auto
-    #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
+    #[arg(long, value_name = "AUTO|OFF", env = "ZONEMQ_TLS")]
     tls: Option<Tls>,
     /// Another name or address by which clients reach the router, for its certificate
     #[arg(
@@ -64,6 +65,13 @@ pub(crate) struct RouterArgs {
     /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
     pub(crate) threads: Option<NonZero<usize>>,
+    /// Memory that the router may use, for example `256MiB`. Near it, clients with large messages are slowed down
+    /// [default: the limit of the process, its container or its machine]
+    #[arg(long, value_name = "SIZE", value_parser = memory_size, env = "ZONEMQ_MEMORY_BUDGET")]
+    memory_budget: Option<u64>,
+    /// Number of nodes that share the memory of this machine. The router gets as much as one of them
+    #[arg(long, hide = true, default_value = "1")]
+    nodes_on_machine: NonZero<u64>,
     /// Format of the log on standard error
     #[arg(long, value_enum, default_value_t = LogFormat::Text, env = "ZONEMQ_LOG_FORMAT")]
     log_format: LogFormat,
@@ -81,7 +89,8 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     log::start(args.log_format, None, false);
     let keys = args.cluster_key.as_deref().map(key_file::read_available);
     let keys = keys.transpose()?.unwrap_or_default();
-    if args.tls.is_some() && keys.is_empty() {
+    let tls = args.tls == Some(Tls::Auto);
+    if tls && keys.is_empty() {
         return Err(Failure::usage(
             "--tls auto needs the cluster key, which protects the certificate on its way: add --cluster-key",
         ));
@@ -97,8 +106,9 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         nodes: args.nodes,
         keys,
         host_names: args.host_names,
-        tls: args.tls.is_some(),
+        tls,
         open_files: open_files::raise_limit()?,
+        memory_budget: memory_limit::budget(args.memory_budget, args.nodes_on_machine)?,
         repeats: true,
         traffic: None,
         other_services,
@@ -107,6 +117,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     let router = router.map_err(Failure::usage)?;
     info!(address = %router.address(), "started");
     let reason = tokio::select! {
+        never = allocator::return_free_memory() => match never {},
         () = stop.received() => "signal",
         () = parent_ended(args.stop_with) => "the parent process ended",
         () = removed(args.lock.as_deref()) => "its folder was removed",

@@ -1,7 +1,10 @@
-//! Settings and folders of other emulators that the images ignore. After a swap of the image, an application would look for
-//! its queues at another port or in another region, or find none, so each of them gets a warning.
+//! Settings and folders of other emulators in the images. After a swap of the image, an application would look for its
+//! queues at another port or in another region, or find none, so each that is not obeyed gets a warning.
 
+use std::net::{Ipv6Addr, TcpListener};
 use std::path::Path;
+
+use ::http::Uri;
 
 use super::image::has_files;
 use crate::options::service::ServiceArgs;
@@ -31,6 +34,52 @@ const SCRIPT_FOLDERS: [&str; 5] = [
     "/etc/floci/init",
 ];
 const GOAWS_FILES: [&str; 2] = ["/conf/goaws.yaml", "/app/conf/goaws.yaml"];
+
+/// A variable of LocalStack, which also reads it with its own name in front.
+fn of_localstack(name: &str) -> String {
+    let value = std::env::var(name).or_else(|_| std::env::var(format!("LOCALSTACK_{name}")));
+    value.unwrap_or_default()
+}
+
+/// Whether `GATEWAY_LISTEN` has an IPv6 address for this port, and this machine has IPv6.
+pub(crate) fn asks_for_ipv6(port: u16) -> bool {
+    if !names_ipv6(&of_localstack("GATEWAY_LISTEN"), port) {
+        return false;
+    }
+    let bound = TcpListener::bind((Ipv6Addr::UNSPECIFIED, 0));
+    let warn = |why: &_| print_error!("warning: GATEWAY_LISTEN asks for IPv6, which fails: {why}");
+    bound.inspect_err(warn).is_ok()
+}
+
+fn names_ipv6(addresses: &str, port: u16) -> bool {
+    let mut ports = addresses.split(',').filter_map(|it| it.split_once(']'));
+    ports.any(|(_, it)| it.trim().is_empty() || it.trim() == format!(":{port}"))
+}
+
+/// The hosts of the web pages that `EXTRA_CORS_ALLOWED_ORIGINS` allows.
+pub(crate) fn hosts_of_pages() -> Vec<String> {
+    let origins = of_localstack("EXTRA_CORS_ALLOWED_ORIGINS");
+    let origins = origins
+        .split(',')
+        .map(str::trim)
+        .filter(|it| !it.is_empty());
+    let hosts = origins.filter_map(|origin| {
+        let host = host_of_origin(origin);
+        if host.is_none() {
+            print_error!(
+                "warning: `{origin}` in EXTRA_CORS_ALLOWED_ORIGINS is ignored: name each page, as in http://app.test:3000"
+            );
+        }
+        host
+    });
+    hosts.collect()
+}
+
+/// `None` for a wildcard, with which any site that a developer visits could use the queues.
+fn host_of_origin(origin: &str) -> Option<String> {
+    let uri: Uri = origin.parse().ok().filter(|_| !origin.contains('*'))?;
+    Some(uri.host()?.trim_matches(['[', ']']).to_owned())
+}
 
 /// Warns for a server with this port and these settings, which runs the init scripts at this path.
 pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<&Path>) {
@@ -106,6 +155,32 @@ fn of_variables(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ipv6_is_opened_only_for_the_port_of_the_server() {
+        for (addresses, is_named) in [
+            ("[::]:4566", true),
+            ("0.0.0.0:4566, [::]:4566", true),
+            ("[::]", true),
+            (":4566,[::]:443", false),
+            ("", false),
+        ] {
+            assert_eq!(names_ipv6(addresses, 4566), is_named, "{addresses}");
+        }
+    }
+
+    #[test]
+    fn allowed_origin_names_its_host_unless_it_is_a_wildcard() {
+        for (origin, host) in [
+            ("http://shop.test:3000", Some("shop.test")),
+            ("https://app.example/", Some("app.example")),
+            ("http://[fd00::1]:80", Some("fd00::1")),
+            ("*", None),
+            ("http://*.example", None),
+        ] {
+            assert_eq!(host_of_origin(origin).as_deref(), host, "{origin}");
+        }
+    }
 
     #[test]
     fn a_variable_gets_a_warning_only_if_it_would_have_changed_something() {

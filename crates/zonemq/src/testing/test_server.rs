@@ -80,6 +80,9 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
             service.topics.default_to_private_networks();
         }
     }
+    if image::replaces_localstack() {
+        service.host_names.extend(other_emulators::hosts_of_pages());
+    }
     // `MiniStack` checks no signatures.
     let other_services = if image::replaces_localstack() && service.auth != Some(Auth::On) {
         services::with_variable(args.other_services)
@@ -109,6 +112,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         listen: false,
         kms_keys: args.kms_keys,
         other_services,
+        listens_on_ipv6: image::replaces_localstack() && other_emulators::asks_for_ipv6(args.port),
         chaos: args.chaos,
         audience: if is_open {
             Audience::Tests

@@ -1,6 +1,7 @@
 //! Checks with clients at the regional address.
 
 mod repeats;
+mod slow_readers;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use crate::script::Scripted;
 use crate::world::SimRandom;
 
 pub(super) use repeats::check_repeats;
+pub(super) use slow_readers::check_slow_readers;
 
 const SECOND: Duration = Duration::from_secs(1);
 const QUEUE: &str = "q";
@@ -132,7 +134,7 @@ impl Region {
             .collect();
         let router = operator
             .cluster
-            .start_router(nodes, ClientAddress::Regional);
+            .start_router(nodes, ClientAddress::Regional, None);
         operator.pass(SECOND)?;
         Ok(Region { operator, router })
     }

@@ -8,14 +8,13 @@ use axum::http::{Request, Response};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::io::ReadHalf;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use zonemq_keys::RouterKey;
 use zonemq_world::AnyStream;
 
 use super::frame::{self, Frame, FrameReader, Kind};
 use super::handshake;
 use super::outbox::{FULL_BYTES, Outbox};
-use crate::body_memory::BodyMemory;
 use crate::regional::caller::Caller;
 use crate::regional::leases::RouterGrant;
 
@@ -33,6 +32,20 @@ pub(in crate::regional) enum NoResponse {
     NotExecuted,
     /// The node may have executed the request. The text is the reason.
     Failed(String),
+    /// The node has responded, but the router has no memory for the body.
+    NoMemory,
+}
+
+impl NoResponse {
+    fn of_broken_call() -> NoResponse {
+        NoResponse::Failed("it has stopped, is paused, or is cut off".to_owned())
+    }
+}
+
+/// The body of a response on a link.
+pub(in crate::regional) enum LinkBody {
+    Small(Bytes),
+    Large(LargeBody),
 }
 
 pub(in crate::regional) struct Link {
@@ -54,29 +67,72 @@ struct Calls {
 /// The part of its response that an open call waits for. Dropping this entry makes the call fail.
 enum Awaited {
     Response(oneshot::Sender<Reply>),
-    LargeBody {
-        to: oneshot::Sender<Bytes>,
-        length: usize,
-        arrived: Vec<u8>,
+    /// The parts of a large body, of which `rest` bytes are missing. The pulls of the call bound the channel.
+    Parts {
+        to: mpsc::UnboundedSender<Bytes>,
+        rest: usize,
     },
 }
 
 enum Reply {
     Whole(Response<Bytes>),
-    /// A response without its body, the length of that, and where it arrives after a pull.
-    Large(Response<Bytes>, usize, oneshot::Receiver<Bytes>),
+    /// A response without its body, the length of that, and where its parts arrive after a pull.
+    Large(Response<Bytes>, usize, mpsc::UnboundedReceiver<Bytes>),
     NotExecuted,
 }
 
 /// Cancels its call if that is still open when this is dropped, so that the node sees that the client has hung up.
-struct CancelGuard<'l>(&'l Link, u64);
+struct CancelGuard(Arc<Link>, u64);
 
-impl Drop for CancelGuard<'_> {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
         let CancelGuard(link, call) = self;
         if link.calls.lock().open.remove(call).is_some() {
             link.outbox.signal(Kind::Cancel, *call);
         }
+    }
+}
+
+/// A large body, which stays at the node until it is pulled.
+pub(in crate::regional) struct LargeBody {
+    call: CancelGuard,
+    parts: mpsc::UnboundedReceiver<Bytes>,
+    length: usize,
+    /// How many bytes were asked for, and how many were handed out.
+    pulled: usize,
+    taken: usize,
+}
+
+impl LargeBody {
+    pub(in crate::regional) fn length(&self) -> usize {
+        self.length
+    }
+
+    /// The next part; `None` at the end. If all that was pulled has been taken, it pulls the next `window` bytes.
+    pub(in crate::regional) async fn next_part(
+        &mut self,
+        window: usize,
+    ) -> Option<Result<Bytes, NoResponse>> {
+        if self.taken >= self.length {
+            return None;
+        } else if self.taken >= self.pulled {
+            self.pulled = self.taken + window;
+            let CancelGuard(link, call) = &self.call;
+            let fill = |bytes: &mut _| frame::put_window(bytes, window);
+            link.outbox.send(Kind::Pull, *call, fill);
+        }
+        let part = self.parts.recv().await;
+        self.taken += part.as_ref().map_or(0, Bytes::len);
+        Some(part.ok_or_else(NoResponse::of_broken_call))
+    }
+
+    /// Pulls all of the body at once.
+    pub(in crate::regional) async fn whole(mut self) -> Result<Bytes, NoResponse> {
+        let mut whole = Vec::with_capacity(self.length);
+        while let Some(part) = self.next_part(self.length).await {
+            whole.extend_from_slice(&part?);
+        }
+        Ok(whole.into())
     }
 }
 
@@ -102,33 +158,28 @@ impl Link {
         Ok((link.clone(), Driver { link, reader }))
     }
 
-    /// Sends a request, and waits for its response. A large body stays at the node until `memory` has room for it.
+    /// Sends a request, and waits for its response.
     pub(in crate::regional) async fn exchange(
-        &self,
+        self: Arc<Self>,
         request: &Request<Bytes>,
         caller: &Caller,
-        memory: &BodyMemory,
-    ) -> Result<Response<Bytes>, NoResponse> {
-        let (call, reply) = self.begin().ok_or(NoResponse::NotExecuted)?;
-        let _guard = CancelGuard(self, call);
+    ) -> Result<Response<LinkBody>, NoResponse> {
+        let (number, reply) = self.begin().ok_or(NoResponse::NotExecuted)?;
         let fill = |bytes: &mut _| frame::put_request(bytes, caller, request);
-        self.outbox.send(Kind::Request, call, fill);
-        let failed = |_| NoResponse::Failed("it has stopped, is paused, or is cut off".to_owned());
-        match reply.await.map_err(failed)? {
-            Reply::Whole(response) => Ok(response),
+        self.outbox.send(Kind::Request, number, fill);
+        let call = CancelGuard(self, number);
+        match reply.await.map_err(|_| NoResponse::of_broken_call())? {
+            Reply::Whole(response) => Ok(response.map(LinkBody::Small)),
             Reply::NotExecuted => Err(NoResponse::NotExecuted),
-            Reply::Large(response, length, mut body) => {
-                let pulled = async {
-                    let _reserved = tokio::select! {
-                        biased;
-                        failed = &mut body => return failed,
-                        reserved = memory.reserve(length as u64) => reserved,
-                    };
-                    self.outbox.signal(Kind::Pull, call);
-                    body.await.map(|it| memory.count(it))
+            Reply::Large(response, length, parts) => {
+                let body = LargeBody {
+                    call,
+                    parts,
+                    length,
+                    pulled: 0,
+                    taken: 0,
                 };
-                let body = Box::pin(pulled).await.map_err(failed)?;
-                Ok(response.map(|_| body))
+                Ok(response.map(|_| LinkBody::Large(body)))
             }
         }
     }
@@ -184,36 +235,20 @@ impl Calls {
                 match frame::read_response(frame.content).ok_or_else(frame::malformed)? {
                     (response, None) => reply(awaited, Reply::Whole(response)),
                     (response, Some(length)) => {
-                        let ((to, body), arrived) = (oneshot::channel(), Vec::new());
-                        let rest = Awaited::LargeBody {
-                            to,
-                            length,
-                            arrived,
-                        };
+                        let (to, parts) = mpsc::unbounded_channel();
+                        let rest = Awaited::Parts { to, rest: length };
                         self.open.insert(frame.call, rest);
-                        reply(awaited, Reply::Large(response, length, body));
+                        reply(awaited, Reply::Large(response, length, parts));
                     }
                 }
             }
-            (
-                Kind::Part,
-                Some(Awaited::LargeBody {
-                    to,
-                    length,
-                    mut arrived,
-                }),
-            ) => {
-                arrived.reserve_exact(length - arrived.len());
-                arrived.extend_from_slice(&frame.content);
-                if arrived.len() < length {
-                    let rest = Awaited::LargeBody {
-                        to,
-                        length,
-                        arrived,
-                    };
-                    self.open.insert(frame.call, rest);
-                } else {
-                    let _ = to.send(arrived.into());
+            (Kind::Part, Some(Awaited::Parts { to, rest })) => {
+                let rest = rest.checked_sub(frame.content.len());
+                let rest = rest.ok_or_else(frame::malformed)?;
+                // An error means that the call is being cancelled.
+                let _ = to.send(frame.content);
+                if rest > 0 {
+                    self.open.insert(frame.call, Awaited::Parts { to, rest });
                 }
             }
             _ => return Err(frame::malformed()),
@@ -280,7 +315,7 @@ mod tests {
         (link, driver, node)
     }
 
-    async fn call(link: &Link) -> Result<Response<Bytes>, NoResponse> {
+    async fn call(link: &Arc<Link>) -> Result<(), NoResponse> {
         let caller = Caller {
             address: SocketAddr::from(([127, 0, 0, 1], 1)),
             transport: Transport::Plain,
@@ -288,8 +323,8 @@ mod tests {
             grant: None,
             identity: None,
         };
-        let (request, memory) = (Request::new(Bytes::new()), BodyMemory::new(0));
-        link.exchange(&request, &caller, &memory).await
+        let request = Request::new(Bytes::new());
+        link.clone().exchange(&request, &caller).await.map(drop)
     }
 
     #[tokio::test]

@@ -34,7 +34,7 @@ pub(crate) enum Kind {
     Request,
     /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body.
     Response,
-    /// The router has memory for a large body.
+    /// The router has memory for this many further bytes of a large body (4 bytes). Without content, for all of it.
     Pull,
     /// The next bytes of a large body.
     Part,
@@ -201,6 +201,15 @@ pub(crate) fn read_grant(content: &mut Bytes) -> Option<RouterGrant> {
         at_millis,
         valid_millis,
     })
+}
+
+pub(super) fn put_window(bytes: &mut Vec<u8>, window: usize) {
+    bytes.put_u32(length(window));
+}
+
+/// Reads how many bytes a pull asks for.
+pub(crate) fn read_window(mut content: Bytes) -> usize {
+    content.try_get_u32().map_or(usize::MAX, |it| it as usize)
 }
 
 /// Whether a body is left out of the frame of its response, and follows in parts after a pull.

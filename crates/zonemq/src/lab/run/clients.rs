@@ -1,21 +1,25 @@
 //! Runs the clients of a scenario over TCP. They are the same as in the simulator.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use zonemq_faults::{FaultRules, LinkRule};
 use zonemq_node::RegionalRouter;
-use zonemq_scenario::{ClientAddress, Load, Scenario, plan};
+use zonemq_scenario::{Load, Network, Scenario, plan};
 use zonemq_workload::{
     CallError, Client, ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded,
 };
-use zonemq_world::World;
+use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{RealWorld, Tcp};
+use zonemq_world::{AnyWorld, World};
 
 use super::test_cluster::TestCluster;
 use crate::failure::Failure;
+use crate::local::cluster::Cluster;
 use crate::local::router;
 use crate::terminal::output::print_error;
 
@@ -30,7 +34,7 @@ pub(super) struct Clients {
     /// The zone of each client.
     pub(super) zones: BTreeMap<String, String>,
     working: JoinSet<()>,
-    _router: Option<RegionalRouter>,
+    _routers: BTreeMap<String, RegionalRouter>,
 }
 
 impl Clients {
@@ -54,26 +58,33 @@ impl Clients {
             ClientPool::waiting(load, recorder).with_jobs(seed, scenario.run.seconds, &faults);
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
-        let router = match load.address {
-            ClientAddress::Zone => None,
-            _ => Some(router::start_here(folder, cluster, 0, true, None).await?),
-        };
+        let mut routers = BTreeMap::<String, RegionalRouter>::new();
         let mut working = JoinSet::new();
         let mut zones = BTreeMap::new();
         let homes = cluster.nodes.iter().cycle();
         for ((number, (workload, role)), home) in load.roles().into_iter().enumerate().zip(homes) {
             let name = format!("client-{}", number + 1);
             zones.insert(name.clone(), home.zone.clone());
+            let world = world_in(&home.zone, &scenario.network, cluster);
+            let nodes = if load.address.is_regional(number) {
+                // If zones are apart, each has a router, which pays the distances for its clients.
+                let zone = Some(&home.zone).filter(|_| scenario.network.has_distances());
+                let router = match routers.entry(zone.cloned().unwrap_or_default()) {
+                    Entry::Occupied(running) => running.into_mut(),
+                    Entry::Vacant(missing) => {
+                        let place = (AnyWorld::new(world.clone()), 0);
+                        missing
+                            .insert(router::start_here(folder, cluster, place, true, None).await?)
+                    }
+                };
+                let port = router.address().port();
+                vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port))].into()
+            } else {
+                nodes.clone()
+            };
             let config = ClientConfig {
-                network: RealWorld::new().network().clone(),
-                nodes: match &router {
-                    Some(router) if load.address.is_regional(number) => vec![SocketAddr::from((
-                        Ipv4Addr::LOCALHOST,
-                        router.address().port(),
-                    ))]
-                    .into(),
-                    _ => nodes.clone(),
-                },
+                network: world.network().clone(),
+                nodes,
                 // The node in its zone.
                 first: number,
                 credentials: credentials.clone(),
@@ -88,7 +99,7 @@ impl Clients {
             pool,
             zones,
             working,
-            _router: router,
+            _routers: routers,
         })
     }
 
@@ -105,6 +116,26 @@ impl Clients {
         }
         in_time
     }
+}
+
+/// The world of a client in this zone, whose connections to the nodes of other zones have the distances of the scenario.
+fn world_in(zone: &str, network: &Network, cluster: &Cluster) -> FaultyWorld<RealWorld> {
+    /// No node has this id.
+    const CLIENT: u64 = 0;
+    let (faults, mut rules) = (SharedFaultRules::new(), FaultRules::default());
+    for node in cluster.nodes.iter().filter(|it| it.zone != zone) {
+        let distance = LinkRule {
+            latency_millis: network.latency_millis(zone, &node.zone),
+            jitter_millis: network.jitter_millis,
+            ..LinkRule::default()
+        };
+        faults.locate(node.id, node.api.into());
+        rules.add_link(CLIENT, node.id, distance);
+        rules.add_link(node.id, CLIENT, distance);
+    }
+    faults.set(rules);
+    let hooks = FaultHooks { faults, me: CLIENT };
+    FaultyWorld::new(RealWorld::new(), network.has_distances().then_some(hooks))
 }
 
 /// Deletes the topics and queues of the scenario, as far as that is possible.

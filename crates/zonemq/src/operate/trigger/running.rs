@@ -1,6 +1,7 @@
 //! Runs triggers in this process, and passes on what they report: to the terminal, and to the nodes.
 
 use std::net::SocketAddr;
+use std::num::NonZero;
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -8,14 +9,14 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_admin::functions::FunctionState;
 use zonemq_keys::{AccessKey, Secret};
-use zonemq_trigger::{Mapping, Service, SqsError, StartError, Totals, Trigger};
+use zonemq_trigger::{Mapping, Memory, Service, SqsError, StartError, Totals, Trigger};
 
 use super::reports::{Poster, Reports};
 use crate::client::operator::local_client;
 use crate::failure::Failure;
 use crate::http::{self, Client};
 use crate::local::cluster::{ANY_KEY, Cluster, DataFolder};
-use crate::local::router;
+use crate::local::{memory_limit, router};
 use crate::terminal::output::print_error;
 
 /// The time for open calls when a server stops. Docker kills a container after twice as long.
@@ -58,6 +59,7 @@ pub(crate) fn connection(
         region: region.to_owned(),
         is_temporary: false,
         now: http::now,
+        memory: Memory::new(memory_limit::default_budget(NonZero::<u64>::MIN).batches_bytes()),
     };
     let client = client.clone();
     Ok(Connection {
@@ -77,6 +79,7 @@ pub(crate) fn local_connection(
     let url = |address| http::url(address, "");
     let nodes = cluster.nodes.iter().map(|node| url(node.api)).collect();
     let mut all = connection(&local_client(folder), nodes, &cluster.service.region)?;
+    all.sqs.memory = Memory::new(cluster.memory_budget()?.batches_bytes());
     if only.is_some() {
         all.sqs.endpoints.clear();
     }

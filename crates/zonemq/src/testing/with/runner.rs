@@ -16,6 +16,8 @@ use tokio::process::Child;
 use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
 use zonemq_node::{RegionalRouter, Traffic};
+use zonemq_world::AnyWorld;
+use zonemq_world::real::RealWorld;
 
 use super::{leftovers, summary};
 use crate::client::chaos;
@@ -196,8 +198,8 @@ impl Runner {
         let router = match &self.entry {
             Entry::FirstNode => None,
             Entry::Regional { repeats, traffic } => {
-                let port = self.port.unwrap_or(0);
-                Some(router::start_here(folder, cluster, port, *repeats, traffic.clone()).await?)
+                let place = (AnyWorld::new(RealWorld::new()), self.port.unwrap_or(0));
+                Some(router::start_here(folder, cluster, place, *repeats, traffic.clone()).await?)
             }
         };
         let regional = router.as_ref().map(RegionalRouter::address);

@@ -1,4 +1,4 @@
-//! Finds the memory that a node may use, from the limits of its process, its container and its machine.
+//! Finds the memory that a server may use, from its own limits and those of its container and its machine.
 
 use std::num::NonZero;
 use std::path::Path;
@@ -6,11 +6,32 @@ use std::path::Path;
 use rustix::process::{Resource, getrlimit};
 use zonemq_node::MemoryBudget;
 
+use crate::failure::Failure;
+
 /// If the system tells nothing, the budget limits nothing.
 const UNKNOWN_BYTES: u64 = 1 << 40;
+/// The part of `ulimit -d` that a thread needs for its stack and for its own pages of the allocator.
+const BYTES_OF_THREAD: u64 = 64 << 20;
+
+/// The `given` budget, or else the default one. Fails if the limits are too low for any server, which would abort under load.
+pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBudget, Failure> {
+    let found = default_budget(nodes);
+    if found.0 >= MemoryBudget::SMALLEST.0 {
+        return Ok(given.map_or(found, MemoryBudget));
+    }
+    let whose = match nodes.get() {
+        1 => "this process".to_owned(),
+        nodes => format!("each of {nodes} nodes"),
+    };
+    Err(Failure::Usage(format!(
+        "the memory limits leave {} MiB to {whose}, which is too little: allow at least 100 MiB, in `ulimit -d` or the \
+         limit of the container",
+        found.0 >> 20
+    )))
+}
 
 /// The budget of one of this many nodes on this machine. Limits of the process are not shared.
-pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
+pub(crate) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let shared = [of_cgroups(read), of_machine(read)]
         .into_iter()
@@ -18,7 +39,9 @@ pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
         .map(|it| it / nodes);
     // These also count what is mapped or reserved, and never used.
     let own = [
-        getrlimit(Resource::Data).current.map(|it| it / 10 * 9),
+        getrlimit(Resource::Data)
+            .current
+            .map(|it| it.div_ceil(10) * 9),
         getrlimit(Resource::As).current.map(|it| it / 2),
     ];
     MemoryBudget(
@@ -28,6 +51,14 @@ pub(super) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
             .min()
             .unwrap_or(UNKNOWN_BYTES),
     )
+}
+
+/// The number of cores, but no more than `ulimit -d` has room for.
+pub(crate) fn usable_cores() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let limit = getrlimit(Resource::Data).current;
+    let fitting = limit.and_then(|it| usize::try_from(it / BYTES_OF_THREAD).ok());
+    fitting.map_or(cores, |it| it.clamp(1, cores))
 }
 
 /// The lowest limit of the control groups of this process and their parents, in both versions. A container may see its

@@ -1,0 +1,78 @@
+//! The options of `zonemq up` that protect data or clients. Each stays in force until it gets another value, since a plain
+//! `up` would otherwise open the cluster. An option that lets more callers in, such as `--listen`, is never remembered.
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+
+use crate::failure::Failure;
+use crate::local::cluster::Cluster;
+use crate::options::service::ServiceArgs;
+use crate::options::{Auth, Switch, word};
+use crate::terminal::output::{print_error, print_line};
+
+/// The value of `--kms-keys` that forgets the file of the last start.
+const NONE: &str = "none";
+
+/// Where these options are, as they were given.
+pub(super) struct Protections<'o> {
+    pub(super) service: &'o mut ServiceArgs,
+    pub(super) kms_keys: &'o mut Option<PathBuf>,
+}
+
+impl Protections<'_> {
+    /// Takes each option that is not given from the `last` start. Returns those, as they would be typed.
+    pub(super) fn complete_from(self, last: &Cluster) -> Vec<String> {
+        let (now, before) = (self.service, &last.service);
+        let auth = before.auth.filter(|it| *it != Auth::Off);
+        let tls = before.tls.filter(|_| before.has_tls());
+        let end_mark = before.sync_end_mark.filter(|it| *it == Switch::On);
+        let kept = [
+            keep(&mut now.auth, auth).map(|it| format!("--auth {}", word(it))),
+            keep(&mut now.tls, tls).map(|it| format!("--tls {}", word(it))),
+            keep(self.kms_keys, last.kms_keys.clone())
+                .map(|it| format!("--kms-keys {}", it.display())),
+            keep(&mut now.sync_end_mark, end_mark).map(|_| "--sync-end-mark on".to_owned()),
+            keep(&mut now.memory_budget, before.memory_budget).map(|it| match it % (1 << 20) {
+                0 => format!("--memory-budget {}MiB", it >> 20),
+                _ => format!("--memory-budget {it}"),
+            }),
+        ];
+        kept.into_iter().flatten().collect()
+    }
+}
+
+/// Sets an option that is not `given` to its `last` value, and returns that.
+fn keep<T>(given: &mut Option<T>, last: Option<T>) -> Option<&T> {
+    match given {
+        Some(_) => None,
+        None => Some(given.insert(last?)),
+    }
+}
+
+/// Says which options were `kept`. Programs expect only the JSON on standard output.
+pub(super) fn announce(kept: &[String], is_json: bool) {
+    let line = format!(
+        "As at the last start: {}. To change one, give another value.",
+        kept.join(" ")
+    );
+    match (kept.is_empty(), is_json) {
+        (true, _) => {}
+        (false, true) => print_error!("{line}"),
+        (false, false) => print_line!("{line}"),
+    }
+}
+
+/// The absolute path of the file of `--kms-keys`, since nodes can be restarted from another folder.
+pub(super) fn file_of_kms_keys(given: Option<PathBuf>) -> Result<Option<PathBuf>, Failure> {
+    let Some(file) = given.filter(|it| it.as_os_str() != NONE || it.exists()) else {
+        return Ok(None);
+    };
+    if file.exists() && !file.is_file() {
+        return Err(Failure::usage(
+            "--kms-keys must be a regular file, and no pipe: each node reads it at every start",
+        ));
+    }
+    let path = std::path::absolute(file).context("the file of --kms-keys has no valid path")?;
+    Ok(Some(path))
+}

@@ -1,0 +1,212 @@
+"""Servers under the smallest memory limit of the manual, and commands that meet slow work."""
+
+import collections
+import concurrent.futures
+import contextlib
+import http.client
+import http.server
+import json
+import os
+import pathlib
+import re
+import signal
+import socket
+import subprocess
+import threading
+import time
+from urllib.parse import urlsplit
+from urllib.request import urlopen
+
+import pytest
+
+from conftest import PROGRAM, WITH_ME, client
+
+SMALLEST_MIB = 100
+LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", "10"))
+
+
+def limited(mebibytes):
+    return ["prlimit", f"--data={mebibytes << 20}"]
+
+
+@contextlib.contextmanager
+def begun(endpoint, action, body, buffer_bytes=None):
+    """Sends a request without retries, and yields its response before the body is read."""
+    address = urlsplit(endpoint)
+    connection = http.client.HTTPConnection(address.netloc)
+    with contextlib.closing(connection):
+        connection.sock = socket.socket()
+        connection.sock.settimeout(60)
+        if buffer_bytes:
+            connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer_bytes)
+        connection.sock.connect((address.hostname, address.port))
+        json_type = "application/x-amz-json-1.0"
+        headers = {"X-Amz-Target": f"AmazonSQS.{action}", "Content-Type": json_type}
+        connection.request("POST", "/", body, headers)
+        yield connection.getresponse()
+
+
+def flood(endpoint, large, flooded, small):
+    """For some seconds, 20 clients read large batches slowly, 200 send large messages, and one
+    small ones. Returns the statuses of the sends, by queue."""
+    end = time.monotonic() + LOAD_SECONDS
+    receive = json.dumps({"QueueUrl": large, "MaxNumberOfMessages": 10, "VisibilityTimeout": 0})
+    sends = [(flooded, 1_000_000), (flooded, 120_000), (small, 1)]
+    sends = [(it, json.dumps({"QueueUrl": it, "MessageBody": "x" * n}).encode()) for it, n in sends]
+
+    def read_slowly():
+        while time.monotonic() < end:
+            # A client that stalls may lose its connection.
+            with (
+                contextlib.suppress(ConnectionError),
+                begun(endpoint, "ReceiveMessage", receive, 1 << 16) as response,
+            ):
+                while time.monotonic() < end and response.read(30_000):
+                    time.sleep(0.1)
+
+    def send(queue, body):
+        statuses = collections.Counter()
+        while time.monotonic() < end:
+            with begun(endpoint, "SendMessage", body) as response:
+                statuses[queue, response.status] += 1
+        return statuses
+
+    with concurrent.futures.ThreadPoolExecutor(221) as pool:
+        readers = [pool.submit(read_slowly) for _ in range(20)]
+        senders = [pool.submit(send, *it) for it in [*sends[:2] * 100, sends[2]]]
+        for reader in readers:
+            reader.result()
+        return sum((it.result() for it in senders), collections.Counter())
+
+
+@contextlib.contextmanager
+def limited_router(cluster, mebibytes):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+    words = [*WITH_ME, *limited(mebibytes), PROGRAM, "router", f"--listen={address}"]
+    words += [f"--node={urlsplit(cluster.nodes[0]['endpoint']).netloc}"]
+    words += [f"--cluster-key={cluster.data / 'cluster.key'}"]
+    with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            assert any("started" in line for line in process.stderr)
+            yield f"http://{address}"
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("mebibytes", [SMALLEST_MIB, 2 * SMALLEST_MIB])
+@pytest.mark.parametrize("server", ["node", "router"])
+def test_a_small_server_outlasts_slow_readers_and_large_senders(up, server, mebibytes):
+    cluster = up("--zones=a", prefix=limited(mebibytes) if server == "node" else ())
+    node = cluster.nodes[0]["endpoint"]
+    sqs = client(node)
+    queues = [sqs.create_queue(QueueName=it)["QueueUrl"] for it in ("large", "flooded", "small")]
+    large, flooded, small = queues
+    for _ in range(10):
+        sqs.send_message(QueueUrl=large, MessageBody="x" * 1_000_000)
+    serving = limited_router(cluster, mebibytes) if server == "router" else None
+    with serving or contextlib.nullcontext(node) as endpoint:
+        statuses = flood(endpoint, *queues)
+        assert len(client(endpoint).list_queues()["QueueUrls"]) == 3
+    assert {status for queue, status in statuses if queue == small} == {200}
+    assert {status for _, status in statuses} <= {200, 403}
+    for queue in flooded, small:
+        name = "ApproximateNumberOfMessages"
+        stored = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=[name])["Attributes"][name]
+        assert int(stored) == statuses[queue, 200] > 0
+
+
+def test_a_response_beyond_the_memory_of_the_router_arrives_whole(up):
+    cluster = up("--zones=a")
+    sqs = client(cluster.regional)
+    queue = sqs.create_queue(QueueName="q")["QueueUrl"]
+    bodies = [str(it) * 1_000_000 for it in range(10)]
+    for body in bodies:
+        sqs.send_message(QueueUrl=queue, MessageBody=body)
+    with limited_router(cluster, SMALLEST_MIB) as regional:
+        # The second request is too long for the link, and takes a connection of its own.
+        for names in [], ["n" * 200] * 100:
+            received = client(regional).receive_message(
+                QueueUrl=queue,
+                MaxNumberOfMessages=10,
+                VisibilityTimeout=0,
+                MessageAttributeNames=names,
+            )
+            assert sorted(it["Body"] for it in received["Messages"]) == bodies
+
+
+@pytest.mark.parametrize("words", [["up", "--port=0"], ["router", "--node=127.0.0.1:1"]])
+def test_a_server_refuses_to_start_below_the_smallest_limit(tmp_path, words):
+    command = [*WITH_ME, *limited(SMALLEST_MIB - 10), PROGRAM, *words]
+    ended = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False
+    )
+    assert ended.returncode == 2
+    assert f"at least {SMALLEST_MIB} MiB" in ended.stderr
+
+
+def test_responses_with_many_values_fill_no_memory_of_a_trigger(up):
+    response, calls = json.dumps([{"a": 1}] * 600_000).encode(), threading.Semaphore(0)
+
+    class Function(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(response)
+            calls.release()
+
+    cluster = up("--zones=a")
+    sqs = client(cluster.regional)
+    queue = sqs.create_queue(QueueName="q")["QueueUrl"]
+    for _ in range(20):
+        sqs.send_message(QueueUrl=queue, MessageBody="m")
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function) as function:
+        threading.Thread(target=function.serve_forever, daemon=True).start()
+        words = [*WITH_ME, *limited(SMALLEST_MIB), PROGRAM, "trigger", "q"]
+        words += [f"--url=http://127.0.0.1:{function.server_port}/", f"--data={cluster.data}"]
+        with subprocess.Popen([*words, "--concurrency=20", "--batch-size=1"]) as trigger:
+            try:
+                assert all(calls.acquire(timeout=60) for _ in range(20))
+                status = pathlib.Path(f"/proc/{trigger.pid}/status").read_text()
+            finally:
+                trigger.terminate()
+        function.shutdown()
+    assert trigger.returncode == 0
+    assert int(re.search(r"VmData:\s+(\d+) kB", status)[1]) < 60_000
+    counts = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["All"])["Attributes"]
+    assert counts["ApproximateNumberOfMessagesNotVisible"] == "0"
+
+
+def test_heal_starts_a_router_again_that_is_still_stopping(up):
+    cluster = up("--zones=a")
+    queue = client(cluster.regional).create_queue(QueueName="q")["QueueUrl"]
+    # The router waits for this receive before it ends.
+    poll = http.client.HTTPConnection(urlsplit(cluster.regional).netloc)
+    headers = {"X-Amz-Target": "AmazonSQS.ReceiveMessage"}
+    headers["Content-Type"] = "application/x-amz-json-1.0"
+    poll.request("POST", "/", json.dumps({"QueueUrl": queue, "WaitTimeSeconds": 20}), headers)
+    metrics, deadline = f"{cluster.nodes[0]['endpoint']}/metrics", time.monotonic() + 19
+    while b"waiting_receivers 1\n" not in urlopen(metrics).read():
+        assert time.monotonic() < deadline
+    stopping = int((cluster.data / "router.pid").read_text())
+    os.kill(stopping, signal.SIGTERM)
+    with contextlib.suppress(ConnectionError):
+        while True:
+            socket.create_connection((poll.host, poll.port)).close()
+            assert time.monotonic() < deadline
+    cluster.run("fault", "heal")
+    assert int((cluster.data / "router.pid").read_text()) != stopping
+    assert client(cluster.regional).list_queues()["QueueUrls"] == [queue]
+    poll.close()
+
+
+def test_scale_and_spread_wait_for_slow_disks(up):
+    cluster = up("--request-timeout=3s")
+    sqs = client(cluster.regional)
+    sqs.create_queue(QueueName="orders")
+    cluster.run("fault", "slow-disk", "all", "--fsync=400ms")
+    cluster.run("scale", "--yes")
+    assert "has a partition in each" in cluster.run("spread", "orders")
+    for node in cluster.nodes:
+        assert b"pending_changes" not in urlopen(f"{node['endpoint']}/admin/status").read()
