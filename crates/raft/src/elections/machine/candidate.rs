@@ -134,8 +134,9 @@ impl Machine {
             (Phase::Asking(tally), undecided)
         } else {
             // Longer rounds and pauses help against slow votes and rivals, but not against nodes that are down. They would
-            // only delay the election when one of these returns.
-            if !tally.has_refusal && view.now < tally.since + round_lasts(0) {
+            // only delay the election when one of these returns, and refuses the first round for its lease.
+            let is_alone = !tally.has_refusal && view.now < tally.since + round_lasts(0);
+            if std::mem::replace(&mut self.was_alone, is_alone) || is_alone {
                 self.lost_rounds = 0;
             }
             self.concede(view, &tally)

@@ -152,6 +152,8 @@ pub(crate) struct Machine {
     scheduling_delay: Duration,
     /// The rounds that this node has lost since it last heard a leader, and when it lost the last one.
     lost_rounds: u32,
+    /// Whether the last round that was refused has failed only because too many nodes were down.
+    was_alone: bool,
     lost_at: Time,
     candidacy: Option<Candidacy>,
     led_since: Time,
