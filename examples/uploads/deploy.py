@@ -27,6 +27,17 @@ def deploy(**parameters: str) -> None:
     stacks.get_waiter("stack_create_complete").wait(StackName="photos", WaiterConfig={"Delay": 1})
 
 
+def wait_until_started() -> None:
+    """Returns when the function has handled the test event of the bucket."""
+    functions, deadline = boto3.client("lambda"), time.monotonic() + 120
+    while time.monotonic() < deadline:
+        mappings = functions.list_event_source_mappings()["EventSourceMappings"]
+        if any(it.get("LastProcessingResult") == "OK" for it in mappings):
+            return
+        time.sleep(0.1)
+    raise TimeoutError("the function has not started")
+
+
 def wait_until_counted() -> None:
     """Returns when the table has a row, and the queue is empty."""
     sqs, table = boto3.client("sqs"), boto3.resource("dynamodb").Table("usage")

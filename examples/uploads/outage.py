@@ -8,12 +8,14 @@ import time
 
 import boto3
 
-from deploy import deploy, wait_until_counted
+from deploy import deploy, wait_until_counted, wait_until_started
 
 PER_SECOND = 5
 SECONDS = 25
 
 deploy(**dict(it.split("=") for it in sys.argv[1:]))
+# Uploads that pile up during a cold start would be received later, in the outage.
+wait_until_started()
 s3, began = boto3.client("s3"), time.monotonic()
 for number in range(PER_SECOND * SECONDS):
     time.sleep(max(0, began + number / PER_SECOND - time.monotonic()))
