@@ -3,11 +3,14 @@
 import base64
 import concurrent.futures
 import contextlib
+import gzip
 import json
 import os
+import re
 import signal
 import socket
 import sys
+import time
 import urllib.request
 
 import pytest
@@ -15,6 +18,7 @@ from application import WITH_MINISTACK, eventually, resource, under_with
 from botocore.exceptions import ClientError
 
 QUEUE = "lambda-async-reader"
+FAILING = "def handler(event, context): raise ValueError('no card')"
 # It sends its event to `started`, waits while a file exists, and then sends it to `seen`.
 HELD = """
 import boto3, json, os, time
@@ -48,7 +52,8 @@ def topic_of(app, function):
 
 def call(app, event, function="reader"):
     payload = json.dumps(event, ensure_ascii=False).encode()
-    app.functions.invoke(FunctionName=function, InvocationType="Event", Payload=payload)
+    response = app.functions.invoke(FunctionName=function, InvocationType="Event", Payload=payload)
+    return response["ResponseMetadata"]["RequestId"]
 
 
 def advance_clock(app, seconds):
@@ -57,8 +62,8 @@ def advance_clock(app, seconds):
     urllib.request.urlopen(request).close()
 
 
-def configure(app, qualifier="$LATEST", outcome="OnFailure", **settings):
-    destination = {outcome: {"Destination": app.queue("results")}}
+def configure(app, qualifier="$LATEST", outcome="OnFailure", to=None, **settings):
+    destination = {outcome: {"Destination": to or app.queue("results")}}
     app.functions.put_function_event_invoke_config(
         FunctionName="reader", Qualifier=qualifier, DestinationConfig=destination, **settings
     )
@@ -172,14 +177,13 @@ def test_the_reserved_concurrency_of_a_template_applies_until_it_is_removed(app)
     assert app.names() == ["results"]
 
 
-def test_a_call_that_is_older_than_its_function_allows_is_not_run(server, app, hold):
+def test_a_call_expires_while_the_reserved_concurrency_is_zero(app, hold):
     held_function(app, hold)
     configure(app, MaximumEventAgeInSeconds=60)
     app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=0)
     call(app, 17)
-    (stored,) = app.take(QUEUE)
-    app.send(QUEUE, json.dumps(stored | {"time": stored["time"] - 60}))
-    app.functions.delete_function_concurrency(FunctionName="reader")
+    eventually(lambda: app.in_flight(QUEUE))
+    assert app.take("results") == []
     (failure,) = app.events_in("results")
     assert failure["requestContext"]["condition"] == "EventAgeExceeded"
     assert app.take("started") == []
@@ -233,6 +237,15 @@ def test_a_large_event_arrives_whole_or_is_refused(app):
     assert (result["requestPayload"], result["responsePayload"]) == (event, 150_000)
     with pytest.raises(ClientError, match="RequestTooLarge"):
         call(app, base64.b85encode(os.urandom(838_800)).decode())
+    with pytest.raises(ClientError, match="RequestTooLarge"):
+        call(app, "x" * 1_100_000)
+
+
+def test_an_event_that_is_no_json_is_refused(app):
+    app.function("reader")
+    with pytest.raises(ClientError, match="InvalidRequestContent"):
+        app.functions.invoke(FunctionName="reader", InvocationType="Event", Payload=b"{x")
+    assert app.names() == []
 
 
 def test_the_queue_comes_back_after_its_deletion_or_a_reset_and_goes_with_its_function(server, app):
@@ -246,13 +259,94 @@ def test_the_queue_comes_back_after_its_deletion_or_a_reset_and_goes_with_its_fu
     assert app.names() == ["results"]
 
 
-def test_a_message_that_is_no_call_stays_in_the_queue(app):
-    app.function("reader", "def handler(event, context): pass")
+def test_a_message_that_is_no_call_goes_to_the_destination_at_once(app):
+    function = app.function("reader", "def handler(event, context): pass")
+    configure(app)
     call(app, 17)
     eventually(lambda: app.is_empty(QUEUE))
-    (message,) = app.send(QUEUE, "zebra")
-    eventually(lambda: "the message is no call" in app.story(message))
-    assert "deleted" not in app.story(message)
+    fields = {"function": function, "event": 1, "request_id": "", "depth": 0, "published_id": None}
+    bodies = ["zebra", "17", json.dumps(fields | {"time": "noon"})]
+    app.send(QUEUE, *bodies)
+    failures = app.events_in("results", 3)
+    assert {it["requestPayload"] for it in failures} == set(bodies)
+    assert {it["requestContext"]["approximateInvokeCount"] for it in failures} == {1}
+    assert app.is_empty(QUEUE)
+
+
+def test_a_failed_call_goes_to_a_bucket(app):
+    app.function("reader", FAILING)
+    app.s3.create_bucket(Bucket="failures")
+    configure(app, to="arn:aws:s3:::failures", MaximumRetryAttempts=0)
+    request = call(app, 17)
+    eventually(lambda: "for the last time, and sent to failures" in app.story(request))
+    (key,) = app.keys_of("failures")
+    stored = json.load(app.s3.get_object(Bucket="failures", Key=key)["Body"])
+    assert key.startswith("aws/lambda/async/reader/") and stored["requestPayload"] == 17
+
+
+@pytest.mark.parametrize(
+    "missing",
+    [
+        "sqs:us-east-1:000000000000:gone",
+        "s3:::gone",
+        "events:us-east-1:000000000000:event-bus/gone",
+        "lambda:us-east-1:000000000000:function:gone",
+    ],
+)
+def test_the_line_of_a_dropped_call_names_the_destination_that_has_refused_it(server, app, missing):
+    app.function("reader", FAILING)
+    configure(app, to=f"arn:aws:{missing}", MaximumRetryAttempts=0)
+    request = call(app, 17)
+    line = rf"{request} failed in attempt 1, and is dropped: .*gone has refused it .*no card"
+    eventually(lambda: re.search(line, server.printed()))
+
+
+def test_a_call_waits_for_a_destination_that_is_unavailable(cluster, hold):
+    app = cluster.up(*WITH_MINISTACK)
+    code = f"""
+import os, time
+def handler(event, context):
+    open("{hold}-started", "w").close()
+    while os.path.exists("{hold}"):
+        time.sleep(0.05)
+    raise ValueError("no card")
+"""
+    app.function("reader", code)
+    configure(app, MaximumRetryAttempts=0)
+    call(app, 17)
+    eventually(hold.with_name("hold-started").exists)
+    for node in ("n1", "n2"):
+        assert cluster.run("fault", "kill", node)[0] == 0
+    hold.unlink()
+    eventually(lambda: "results wait" in (cluster.data / "ministack.log").read_text())
+    assert cluster.run("fault", "heal")[0] == 0
+    assert {it["requestPayload"] for it in app.events_in("results")} == {17}
+
+
+def test_the_story_of_a_call_ends_with_the_deletion_of_its_function(app):
+    topic = topic_of(app, app.function("reader"))
+    app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=0)
+    ids = [call(app, 1), call(app, 2), app.sns.publish(TopicArn=topic, Message="3")["MessageId"]]
+    eventually(lambda: app.attributes(QUEUE)["ApproximateNumberOfMessages"] == "2")
+    app.functions.delete_function(FunctionName="reader")
+    for it in ids:
+        eventually(lambda it=it: re.search("dropped: .*the function was deleted", app.story(it)))
+
+
+def test_the_call_of_a_log_subscription_waits_in_the_queue(app):
+    function = app.function("reader", "def handler(event, context): pass")
+    configure(app, outcome="OnSuccess")
+    group = {"logGroupName": "shop"}
+    app.logs.create_log_group(**group)
+    app.logs.create_log_stream(**group, logStreamName="s")
+    app.logs.put_subscription_filter(
+        **group, filterName="all", filterPattern="", destinationArn=function
+    )
+    line = {"timestamp": int(time.time() * 1000), "message": "paid"}
+    app.logs.put_log_events(**group, logStreamName="s", logEvents=[line])
+    (result,) = app.events_in("results")
+    assert b"paid" in gzip.decompress(base64.b64decode(result["requestPayload"]["awslogs"]["data"]))
+    assert QUEUE in app.names()
 
 
 def test_the_account_of_a_scenario_counts_a_call_once():

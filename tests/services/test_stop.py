@@ -4,9 +4,11 @@ import concurrent.futures
 import itertools
 import json
 import subprocess
+import urllib.request
 
 import boto3
-from application import PROGRAM, WITH_MINISTACK, Application, eventually, processes_in
+import pytest
+from application import FORWARD, PROGRAM, WITH_MINISTACK, Application, eventually, processes_in
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -66,13 +68,48 @@ def test_down_and_up_in_the_foreground_fail_if_the_state_cannot_be_saved(cluster
     assert not processes_in(cluster.data)
 
 
-def test_down_fails_if_events_find_no_majority(cluster):
+def upload_without_majority(cluster):
+    """Only the events of the two uploads are acknowledged."""
     app = cluster.up(*WITH_MINISTACK)
+    app.queue("seen")
     app.bucket("photos", app.queue("work"))
+    app.bucket("scans", app.function("reader"))
     eventually(lambda: not app.is_empty("work"))
     for node in ("n1", "n2"):
         assert cluster.run("fault", "kill", node)[0] == 0
-    Application(cluster.nodes[2]).s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"")
+    for bucket in ("photos", "scans"):
+        Application(cluster.nodes[2]).s3.put_object(Bucket=bucket, Key=f"{bucket}.jpg", Body=b"")
+    path = "/2015-03-31/functions/reader/invocations"
+    invoke = urllib.request.Request(app.endpoint + path, b"{}", {"X-Amz-Invocation-Type": "Event"})
+    with pytest.raises(TimeoutError):
+        urllib.request.urlopen(invoke, timeout=1)
+
+
+def test_events_that_find_no_majority_at_the_stop_arrive_once_after_the_next_start(cluster):
+    upload_without_majority(cluster)
+    app = cluster.restart()
+    assert app.keys_in("work") == ["photos.jpg"]
+    assert [it["s3"]["object"]["key"] for it in app.events_in("seen")] == ["scans.jpg"]
+    app = cluster.restart()
+    assert app.take("work") == app.take("seen") == []
+
+
+def test_down_fails_and_counts_the_events_that_can_be_neither_sent_nor_saved(cluster):
+    upload_without_majority(cluster)
+    (cluster.data / "ministack/state/events.new").mkdir(parents=True)
     code, printed = cluster.run("down")
-    assert code == 1 and "of its events are lost" in printed, printed
-    assert cluster.up().keys_of("photos") == {"shoes.jpg"}
+    assert code == 1 and ": 2 of its events are lost" in printed, printed
+    assert cluster.up().keys_of("photos") == {"photos.jpg"}
+
+
+def test_down_releases_the_messages_of_an_open_call(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.queue("seen")
+    code = FORWARD + "        time.sleep(900)\nimport time"
+    app.functions.create_event_source_mapping(
+        FunctionName=app.function("reader", code, Timeout=900),
+        EventSourceArn=app.queue("work", VisibilityTimeout="900"),
+    )
+    app.send("work", "17")
+    assert [it["body"] for it in app.events_in("seen")] == ["17"]
+    assert [it["body"] for it in cluster.restart().events_in("seen")] == ["17"]

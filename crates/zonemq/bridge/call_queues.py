@@ -10,12 +10,13 @@ import base64
 import contextlib
 import functools
 import json
+import threading
 import time
 import uuid
 import zlib
 from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
 from typing import Any, NamedTuple
+from xml.etree import ElementTree
 
 from ministack.core.responses import error_response_json
 
@@ -32,7 +33,8 @@ from client import (
 )
 from functions import find, unqualified
 from gate import Response
-from outbox import Outbox, receipts
+from lines import Lines
+from outbox import Outbox, Receipt, Sender, receipts
 from patches import Patches, imported_service, service
 from stacks import PROVISIONERS
 
@@ -41,9 +43,12 @@ PREFIX = "lambda-async-"
 MAX_MESSAGE_BYTES = 1 << 20
 RETENTION_SECONDS = 14 * 24 * 3600
 VISIBILITY_SECONDS = 30
+# Escapes can make the JSON of an event six times as long.
+MAX_UNPACKED_BYTES = 8 << 20
 ATTRIBUTES = {"MessageRetentionPeriod": str(RETENTION_SECONDS)}
 # Each call is a process.
 MAPPING = {"Enabled": True, "BatchSize": 1, "ScalingConfig": {"MaximumConcurrency": 8}}
+INVOCATION_TYPE = "x-amz-invocation-type"
 NOT_STORED = "zonemq has not stored the call"
 
 
@@ -56,7 +61,7 @@ class AsyncCall(NamedTuple):
     request_id: str
     # The number of functions that have called each other, by which MiniStack ends a loop.
     depth: int
-    # The id that the publisher of a topic's message was told.
+    # The id that the publisher of a topic's message or the caller of `Invoke` was told.
     published_id: str | None
 
     def packed(self) -> str:
@@ -70,14 +75,36 @@ class AsyncCall(NamedTuple):
         return text
 
     @staticmethod
-    def unpacked(body: str) -> "AsyncCall":
-        text = zlib.decompress(base64.b85decode(body[1:])) if body.startswith("z") else body
-        return AsyncCall(**json.loads(text))
+    def unpacked(body: str, function: str) -> "AsyncCall | None":
+        """`None` unless it is a call of this function. Any client can send to its queue."""
+        with contextlib.suppress(AttributeError, RecursionError, TypeError, ValueError, zlib.error):
+            text = body.encode()
+            if body.startswith("z"):
+                packed = base64.b85decode(body[1:])
+                text = zlib.decompressobj().decompress(packed, MAX_UNPACKED_BYTES)
+            call = AsyncCall(**json.loads(text))
+            if unqualified(call.function) == function:
+                return call._replace(time=float(call.time), depth=int(call.depth))
+        return None
 
 
 def queue_of(function: str) -> str:
     _, partition, _, region, account, _, name, *_ = function.split(":")
     return f"arn:{partition}:sqs:{region}:{account}:{PREFIX}{name}"
+
+
+def function_of(queue: str) -> str:
+    return queue.replace(":sqs:", ":lambda:", 1).replace(f":{PREFIX}", ":function:", 1)
+
+
+def check_payload(body: bytes) -> None:
+    if len(body) > MAX_MESSAGE_BYTES:
+        raise RefusedError("RequestTooLargeException", "The event exceeds 1 MiB", 413)
+    try:
+        json.loads(body or b"{}")
+    except (RecursionError, ValueError) as error:
+        why = f"Could not parse request body into json: {error}"
+        raise RefusedError("InvalidRequestContentException", why) from error
 
 
 def topic_event(subscription: str, envelope: Json) -> Json:
@@ -92,25 +119,32 @@ def topic_event(subscription: str, envelope: Json) -> Json:
     return {"Records": [record | {"Sns": envelope}]}
 
 
-async def are_stored(calls: list[Future[bool]]) -> bool:
-    return all(await asyncio.gather(*map(asyncio.wrap_future, calls)))
+async def are_stored(calls: list[Receipt]) -> bool:
+    return not any(await asyncio.gather(*map(asyncio.wrap_future, calls)))
 
 
 class CallQueues:
-    def __init__(self, patches: Patches, zonemq: Zonemq, outbox: Outbox) -> None:
-        self._zonemq, self._outbox = zonemq, outbox
+    def __init__(self, patches: Patches, zonemq: Zonemq, outbox: Outbox, lines: Lines) -> None:
+        self._zonemq, self._outbox, self._lines = zonemq, outbox, lines
         # A mapping for each queue that exists, by its ARN, which is also its id. No API shows it.
         self.mappings: dict[str, Json] = {}
         patches.replace("services.lambda_svc", "invoke_async_with_retry")(
-            lambda _, it, event, **named: self.post(it["config"]["FunctionArn"], event, **named)
+            lambda _, it, event, request_id=None: self.post(
+                it["config"]["FunctionArn"], event, request_id, published_id=request_id
+            )
         )
-        patches.replace("services.lambda_svc", "_invoke")(self._invoke)
+        patches.replace("services.lambda_svc", "_execute_function_with_config_scope")(self._execute)
+        patches.replace("services.lambda_svc", "handle_request")(self._handle)
         for name in ("_delete_function", "reset"):
             patches.replace("services.lambda_svc", name)(self._deleting_functions)
         patches.replace(PROVISIONERS, "_delete_resource")(self._deleting_functions)
 
     def post(
-        self, function: str, event: Any, request_id: str = "", published_id: str | None = None
+        self,
+        function: str,
+        event: Any,
+        request_id: str | None = None,
+        published_id: str | None = None,
     ) -> None:
         """Returns at once."""
         queue, depth = queue_of(function), service("lambda_svc")._invoke_depth.get()
@@ -118,8 +152,26 @@ class CallQueues:
             function, event, time.time(), request_id or str(uuid.uuid4()), depth, published_id
         )
         message = {"QueueUrl": url_of_queue(queue), "MessageBody": call.packed()}
-        sender = functools.partial(self._send, unqualified(function))
-        self._outbox.post(queue, Call(Scope.of(queue), "sqs", "send_message", message), sender)
+        send = Call(Scope.of(queue), "sqs", "send_message", message)
+        self._outbox.post(queue, send, self.sender_for(queue))
+
+    def sender_for(self, target: str) -> Sender | None:
+        """`None` unless the target of an event is such a queue."""
+        is_for_calls = ":sqs:" in target and f":{PREFIX}" in target
+        return functools.partial(self._send, function_of(target)) if is_for_calls else None
+
+    def _execute(
+        self, execute: Callable[..., Json], function: Json, event: Any, *more: Any
+    ) -> Json:
+        """Log subscriptions and IoT rules start a thread that runs nothing but this function."""
+        patched = service("lambda_svc")._execute_function_with_config_scope
+        if getattr(threading.current_thread(), "_target", None) is not patched:
+            return execute(function, event, *more)
+        try:
+            self.post(arn := function["config"]["FunctionArn"], event)
+        except RefusedError as error:
+            self._lines.warn(f"an event for {arn} is lost: {error}")
+        return {}
 
     async def notify(self, arn: str, headers: Json, body: bytes) -> Response:
         """A node posts a message of a topic, and keeps it until this succeeds."""
@@ -135,10 +187,14 @@ class CallQueues:
             return Response.of(error.status, {"message": str(error)})
         return Response.of(202, {}) if await are_stored(calls) else Response.of(503, NOT_STORED)
 
-    async def _invoke(self, invoke: Callable[..., Awaitable[Any]], *call: Any, **named: Any) -> Any:
+    async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
+        _, _, headers, body, _ = request
+        if "Event" not in (it for key, it in headers.items() if key.lower() == INVOCATION_TYPE):
+            return await handle(*request)
         try:
+            check_payload(body)
             with receipts() as calls:
-                response = await invoke(*call, **named)
+                response = await handle(*request)
         except RefusedError as error:
             return error_response_json(error.code, str(error), error.status)
         is_done = response[0] != 202 or await are_stored(calls)
@@ -186,8 +242,27 @@ class CallQueues:
         """Only a function that this very call has deleted loses its queue."""
         existing = [it for it in list(self.mappings.values()) if find(it["FunctionArn"])]
         result = delete(*arguments, **named)
-        self.delete([it["UUID"] for it in existing if not find(it["FunctionArn"])])
+        for queue in (it["UUID"] for it in existing if not find(it["FunctionArn"])):
+            self._report_dropped(queue)
+            self.delete([queue])
         return result
+
+    def _report_dropped(self, queue: str) -> None:
+        """Ends the stories of waiting calls, up to 5 MiB. A trigger reports the running ones."""
+        function, (account, region) = function_of(queue), Scope.of(queue)
+        path = f"/_aws/sqs/messages/{region}/{account}/{name_in(queue)}"
+        with contextlib.suppress(OSError, ElementTree.ParseError):
+            listed = ElementTree.fromstring(self._zonemq.ask(path))
+            bodies, ids = (
+                [it.text or "" for it in listed.iterfind(f".//{{*}}{name}")]
+                for name in ("Body", "MessageId")
+            )
+            calls = (AsyncCall.unpacked(it, function) for it in bodies)
+            ids += [it.published_id for it in calls if it and it.published_id]
+            report: Json = {"function": name_in(function), "queue_arn": queue, "message_ids": ids}
+            report |= {"error": "the function was deleted", "is_dropped": True, "millis_ago": 0}
+            if ids:
+                self._zonemq.ask("/admin/functions", {"failed_calls": [report]})
 
     def delete(self, queues: list[str]) -> None:
         for queue in queues:

@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import json
 import threading
 import time
+import urllib.request
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -135,6 +137,14 @@ class Zonemq:
         auth.SigV4Auth(credentials.Credentials(account, SECRET), service, region).add_auth(request)
         response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
         return response.status_code, {}, response.content
+
+    def ask(self, path: str, body: Json | None = None) -> bytes:
+        """One attempt at a path of zonemq's own. It is a POST if there is a body."""
+        headers = {"content-type": "application/json"} if body else {}
+        url, data = self.regional or self.nodes[self._node], body and json.dumps(body).encode()
+        request = urllib.request.Request(url + path, data or None, headers)
+        with urllib.request.urlopen(request, timeout=PATIENCE_IN_LOOP_SECONDS) as response:
+            return bytes(response.read())
 
     def pages(self, service: str, operation: str, member: str, **parameters: Any) -> Iterator[Any]:
         """The items of all pages of a list."""

@@ -10,17 +10,19 @@ import json
 import re
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from ministack.core.concurrency import run_reentrant
 from ministack.core.responses import error_response_json
 
 import filters
 from async_calls import AsyncCalls
+from call_queues import CallQueues
 from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
 from functions import IS_ERROR_REPORTED, find, is_served
 from gate import Response
 from lines import Lines
+from open_messages import OpenMessages
 from patches import Patches, imported_service, service
 from stacks import Created, ResourceTypes, is_true
 
@@ -44,6 +46,10 @@ DEFAULTS_OF_STREAMS = {"FilterCriteria": {}, "MaximumRetryAttempts": -1}
 
 def is_of_queue(mapping: Json) -> bool:
     return ":sqs:" in str(mapping.get("EventSourceArn"))
+
+
+def is_of_calls(mapping: Json) -> bool:
+    return bool(mapping["UUID"] == mapping["EventSourceArn"])
 
 
 def check_settings(mapping: Json) -> None:
@@ -72,7 +78,10 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
     concurrency = int(given["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
     # A throttled call would count as a failure.
     reserved = service("lambda_svc")._reserved_concurrency(function, function["config"])
-    if reserved == 0:
+    if reserved is not None:
+        # Asynchronous calls are still taken one by one, so that they expire.
+        concurrency = min(concurrency, max(reserved, int(is_of_calls(mapping))))
+    if not concurrency:
         return None
     return Scope.of(mapping["EventSourceArn"])._asdict() | {
         "id": mapping["UUID"],
@@ -81,8 +90,16 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
         "batch_size": int(given["BatchSize"]),
         "window": int(given["MaximumBatchingWindowInSeconds"]),
         "partial_failures": "ReportBatchItemFailures" in given["FunctionResponseTypes"],
-        "concurrency": min(concurrency, reserved or concurrency),
+        "concurrency": concurrency,
     }
+
+
+class Readers(NamedTuple):
+    """What serves the batches of triggers, besides the functions of mappings."""
+
+    queues: CallQueues
+    calls: AsyncCalls
+    open_messages: OpenMessages
 
 
 class Mappings:
@@ -91,10 +108,10 @@ class Mappings:
         patches: Patches,
         types: ResourceTypes,
         zonemq: Zonemq,
-        calls: AsyncCalls,
+        readers: Readers,
         lines: Lines,
     ) -> None:
-        self._zonemq, self._calls, self._lines = zonemq, calls, lines
+        self._zonemq, self._readers, self._lines = zonemq, readers, lines
         # What the triggers serve, or have been told to.
         self._served: list[Json] = []
         # Their records by id. A trigger that stops can still post a batch for a deleted mapping.
@@ -172,7 +189,7 @@ class Mappings:
     def _enabled(self) -> list[Json]:
         lambda_svc = imported_service("lambda_svc")
         mappings = {it["UUID"]: it for it in lambda_svc._esms.all_values()} if lambda_svc else {}
-        mappings |= self._calls.queues.mappings
+        mappings |= self._readers.queues.mappings
         served = {it["id"] for it in self._served}
         self._records = {key: it for key, it in self._records.items() if key in served} | mappings
         return [
@@ -223,10 +240,12 @@ class Mappings:
 
     def _run(self, mapping: Json, function: Json, event: Json) -> Response:
         IS_ERROR_REPORTED.set(True)
-        if mapping["UUID"] == mapping["EventSourceArn"]:
-            result, remarks = self._calls.run(function, *event["Records"])
-        else:
-            result, remarks = self._filter_and_call(mapping, function, event["Records"])
+        records, is_call = event["Records"], is_of_calls(mapping)
+        with self._readers.open_messages.during_call(records, stay_hidden=is_call):
+            if is_call:
+                result, remarks = self._readers.calls.run(function, *records)
+            else:
+                result, remarks = self._filter_and_call(mapping, function, records)
         payload = result.get("body")
         if isinstance(payload, str) and result.get("raw_payload"):
             payload = payload.encode()

@@ -40,15 +40,28 @@ RESET_GRACE_SECONDS = 1
 DEAD_LETTER_QUEUE = contextvars.ContextVar[str | None]("dead-letter queue", default=None)
 # The number of resets before the call that causes an event, if another thread emits it later.
 RESETS_AT_CAUSE = contextvars.ContextVar[int | None]("resets at the cause", default=None)
-RECEIPTS = contextvars.ContextVar[list[Future[bool]] | None]("receipts", default=None)
 
 Sender = Callable[[Call], Json]
+# Its result is `None` if zonemq has taken the event, and else the reason.
+Receipt = Future[RefusedError | UnavailableError | None]
+
+
+class Receipts(list[Receipt]):
+    # A thread that has copied the context can post events later, for which nothing waits.
+    is_open = True
+    # Whether its owner reports a refusal, which then gets no line here.
+    is_quiet = False
+
+
+RECEIPTS = contextvars.ContextVar[Receipts | None]("receipts", default=None)
 
 
 class Event(NamedTuple):
     call: Call
     sender: Sender
-    receipt: Future[bool]
+    receipt: Receipt
+    # Of a caller that waits, and until then neither acknowledges nor deletes the event's cause.
+    awaited_by: Receipts | None
     dead_letter_queue: str | None
     resets: int
     posted: float
@@ -56,14 +69,25 @@ class Event(NamedTuple):
 
 
 @contextlib.contextmanager
-def receipts() -> Iterator[list[Future[bool]]]:
-    """Each event that is posted meanwhile adds a receipt: whether zonemq has taken it."""
-    collected: list[Future[bool]] = []
-    token = RECEIPTS.set(collected)
+def receipts() -> Iterator[Receipts]:
+    """Each event that is posted meanwhile adds a receipt."""
+    token = RECEIPTS.set(collected := Receipts())
     try:
         yield collected
     finally:
+        collected.is_open = False
         RECEIPTS.reset(token)
+
+
+@contextlib.contextmanager
+def confirmed() -> Iterator[None]:
+    """Waits until zonemq has the events that are posted meanwhile, or raises the reason."""
+    with receipts() as events:
+        events.is_quiet = True
+        yield
+    for receipt in events:
+        if error := receipt.result():
+            raise error
 
 
 def as_batch(events: list[Event]) -> Event | None:
@@ -102,28 +126,33 @@ class Outbox:
         parameters |= {"Subject": subject} if subject else {}
         self.post(topic_arn, Call(Scope.of(topic_arn), "sns", "publish", parameters))
 
-    def post(self, target: str, call: Call, sender: Sender | None = None) -> None:
+    def post(self, target: str, call: Call, sender: Sender | None = None) -> Receipt:
         """Returns at once. All events of a target must have the same sender."""
-        at_cause, size, receipt = RESETS_AT_CAUSE.get(), len(str(call)), Future[bool]()
+        at_cause, size, receipt = RESETS_AT_CAUSE.get(), len(str(call)), Receipt()
         # A caller that stops waiting must not cancel it.
         receipt.set_running_or_notify_cancel()
         with self._changed:
             if at_cause not in (None, self.resets):
-                return
-            if (collected := RECEIPTS.get()) is not None:
-                collected.append(receipt)
+                receipt.set_result(None)
+                return receipt
+            if (awaited_by := RECEIPTS.get()) is not None and awaited_by.is_open:
+                awaited_by.append(receipt)
+            else:
+                awaited_by = None
             if self._waiting_bytes + size > MAX_WAITING_BYTES:
-                self._lines.warn(f"an event for {target} is lost: too many wait for zonemq")
-                receipt.set_result(False)
-                return
+                receipt.set_result(error := UnavailableError("too many events wait for zonemq"))
+                if not awaited_by:
+                    self._lines.warn(f"an event for {target} is lost: {error}")
+                return receipt
             self._waiting_bytes += size
             if target not in self._waiting:
                 self._waiting[target] = collections.deque()
                 threading.Thread(target=self._drain, args=[target], daemon=True).start()
             origin = DEAD_LETTER_QUEUE.get(), self.resets, time.monotonic(), size
             self._waiting[target].append(
-                Event(call, sender or self._zonemq.attempt, receipt, *origin)
+                Event(call, sender or self._zonemq.attempt, receipt, awaited_by, *origin)
             )
+        return receipt
 
     def announce(self, threads: int) -> None:
         """Counts the threads that are about to post events, so that a flush waits for them."""
@@ -138,15 +167,16 @@ class Outbox:
             self._changed.notify_all()
             self._changed.wait_for(lambda: self._open_sends == 0)
 
-    def flush(self) -> int:
-        """Waits until no event does. Returns how many are stuck."""
+    def flush(self) -> list[tuple[str, Event]]:
+        """Waits until no event does. Returns the stuck ones that exist only here, with targets."""
         with self._changed:
             self._last_progress = time.monotonic()
             while self._waiting or self._announced:
                 if (left := self._last_progress + FLUSH_SECONDS - time.monotonic()) <= 0:
                     break
                 self._changed.wait(left)
-            return sum(map(len, self._waiting.values())) + self._announced
+            waiting = ((to, it) for to, events in self._waiting.items() for it in events)
+            return [(to, it) for to, it in waiting if not (it.awaited_by or it.receipt.done())]
 
     def _drain(self, target: str) -> None:
         with self._changed:
@@ -155,9 +185,7 @@ class Outbox:
             with self._changed:
                 oldest = list(itertools.islice(events, SQS_BATCH))
             for event in self._send_together(oldest):
-                self._deliver(target, event)
-            for event in (it for it in oldest if not it.receipt.done()):
-                event.receipt.set_result(True)
+                event.receipt.set_result(self._deliver(target, event))
             with self._changed:
                 self._waiting_bytes -= sum(events.popleft().size for _ in oldest)
                 self._last_progress = time.monotonic()
@@ -172,26 +200,29 @@ class Outbox:
             response = self._send_unless_reset(batch) if (batch := as_batch(events)) else {}
         except (UnavailableError, RefusedError):
             return events
-        sent = {int(it["Id"]) for it in response.get("Successful", [])}
-        return [it for number, it in enumerate(events) if number not in sent]
+        for sent in response.get("Successful", []):
+            events[int(sent["Id"])].receipt.set_result(None)
+        return [it for it in events if not it.receipt.done()]
 
-    def _deliver(self, target: str, event: Event) -> None:
+    def _deliver(self, target: str, event: Event) -> RefusedError | None:
         stuck_at = time.monotonic() + STUCK_SECONDS
         while True:
             try:
                 self._send_unless_reset(event)
-                return
+                return None
             except UnavailableError as error:
                 if time.monotonic() > stuck_at:
                     self._lines.warn(f"events for {target} wait, and are tried again: {error}")
                     stuck_at = float("inf")
                 self._is_reset_within(event, RETRY_SECONDS)
             except RefusedError as error:
+                if event.awaited_by and event.awaited_by.is_quiet:
+                    return error
                 grace = event.posted + RESET_GRACE_SECONDS - time.monotonic()
-                if not self._is_reset_within(event, grace if error.is_missing else 0):
-                    self._give_up(target, event, error)
-                    event.receipt.set_result(False)
-                return
+                if self._is_reset_within(event, grace if error.is_missing else 0):
+                    return None
+                self._give_up(target, event, error)
+                return error
 
     def _send_unless_reset(self, event: Event) -> Json:
         with self._changed:

@@ -5,6 +5,7 @@ of a table can look the same, so each of these objects is wrapped into one with 
 """
 
 import json
+import os
 import pathlib
 import shutil
 from typing import Any
@@ -20,8 +21,21 @@ MARKERS = ("__account_region_scoped__", "__bytes__", "__scoped__")
 
 
 def encode(services: Json, version: str) -> bytes:
-    saved = {"ministack": version, "services": services}
-    return json.dumps(saved, default=lambda it: {ENCODED: persistence._json_default(it)}).encode()
+    return as_json({"ministack": version, "services": services})
+
+
+def as_json(value: Any) -> bytes:
+    return json.dumps(value, default=lambda it: {ENCODED: persistence._json_default(it)}).encode()
+
+
+def write_beside(file: pathlib.Path, text: bytes) -> pathlib.Path:
+    """Returns a synced file that can replace the given one."""
+    file.parent.mkdir(mode=0o700, exist_ok=True)
+    with (new := file.with_suffix(".new")).open("wb") as opened:
+        opened.write(text)
+        opened.flush()
+        os.fsync(opened.fileno())
+    return new
 
 
 def read(file: pathlib.Path, version: str) -> Json:

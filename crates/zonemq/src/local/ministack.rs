@@ -71,6 +71,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "lines.py",
     "main.py",
     "mappings.py",
+    "open_messages.py",
     "outbox.py",
     "patches.py",
     "pipe_targets.py",
@@ -84,6 +85,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "state_file.py",
     "stop.py",
     "streams.py",
+    "targets.py",
     "tasks.py",
     "views.py"
 ];
