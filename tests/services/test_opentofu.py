@@ -1,31 +1,69 @@
-"""OpenTofu with the real AWS provider manages resources of both servers at one address."""
+"""The manual's recipe for Terraform, as printed, with OpenTofu and the real AWS provider.
 
+As a program, this file runs in a network that has only loopback, so the port of the manual is free.
+"""
+
+import os
 import pathlib
+import re
 import shutil
 import subprocess
+import sys
+import zipfile
+
+from application import WITH_MINISTACK, Application, Cluster, eventually
 
 HERE = pathlib.Path(__file__).resolve().parent
 TOOLS = HERE.parents[1] / ".tools" / "opentofu"
+READER = """
+import boto3, os
+def handler(event, context):
+    table = boto3.resource("dynamodb").Table(os.environ["TABLE"])
+    for record in event["Records"]:
+        table.put_item(Item={"id": record["messageId"], "body": record["body"]})
+"""
 
 
-def test_a_project_is_applied_gets_its_events_has_an_empty_plan_and_is_destroyed(app, tmp_path):
-    def tofu(*words):
-        variables = {
-            "HOME": str(tmp_path),
-            "AWS_EC2_METADATA_DISABLED": "true",
-            # For any service that main.tf does not name.
-            "AWS_ENDPOINT_URL": app.endpoint,
-            "TF_VAR_endpoint": app.endpoint,
-        }
-        subprocess.run([TOOLS / "bin/tofu", *words], check=True, cwd=tmp_path, env=variables)
+def test_the_recipe_is_applied_works_has_an_empty_plan_and_is_destroyed(tmp_path):
+    alone = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
+    subprocess.run([*alone, sys.executable, __file__, tmp_path], check=True)
 
-    shutil.copy(HERE / "main.tf", tmp_path)
-    tofu("init", f"-plugin-dir={TOOLS / 'plugins'}")
-    tofu("apply", "-auto-approve")
+
+def follow_recipe(folder):
+    section = (HERE.parents[1] / "docs/migrate.md").read_text().partition("## Terraform")[2]
+    provider, command = re.findall(r"^```\w+\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
+    (folder / "provider.tf").write_text(provider)
+    shutil.copy(HERE / "main.tf", folder)
+    with zipfile.ZipFile(folder / "reader.zip", "w") as archive:
+        archive.writestr("index.py", READER)
+
+    def tofu(words):
+        variables = {"HOME": str(folder), "PATH": f"{TOOLS}/bin:{os.defpath}"}
+        variables["AWS_EC2_METADATA_DISABLED"] = "true"
+        line = command.replace("tofu apply", f"tofu {words} -no-color")
+        subprocess.run(["sh", "-c", line], check=True, cwd=folder, env=variables)
+
+    app = Application(re.search(r"http://\S+", command)[0])
+    tofu(f"init -plugin-dir={TOOLS}/plugins")
+    tofu("apply -auto-approve")
     app.s3.put_object(Bucket="photos", Key="shoes.jpg", Body=b"picture")
-    assert app.keys_in("work") == ["shoes.jpg"]
-    app.events.put_events(Entries=[{"Source": "shop", "DetailType": "order", "Detail": "{}"}])
-    assert [it["source"] for it in app.events_in("work")] == ["shop"]
-    tofu("plan", "-detailed-exitcode")
-    tofu("destroy", "-auto-approve")
-    assert "QueueUrls" not in app.sqs.list_queues() and app.s3.list_buckets()["Buckets"] == []
+    app.events.put_events(Entries=[{"Source": "shop", "DetailType": "paid", "Detail": "{}"}])
+    app.send("orders", "piped")
+    for word in ("shoes.jpg", "paid", "piped"):
+        eventually(lambda word=word: word in str(app.dynamodb.scan(TableName="seen")["Items"]))
+    tofu("plan -detailed-exitcode")
+    tofu("destroy -auto-approve")
+    assert app.names() == app.s3.list_buckets()["Buckets"] == []
+    assert (
+        app.dynamodb.list_tables()["TableNames"]
+        == app.functions.list_functions()["Functions"]
+        == []
+    )
+
+
+if __name__ == "__main__":
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    with Cluster(folder := pathlib.Path(sys.argv[1])) as cluster:
+        code, printed = cluster.run("up", "--detach", *WITH_MINISTACK)
+        assert code == 0, printed
+        follow_recipe(folder)

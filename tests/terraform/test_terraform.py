@@ -33,8 +33,6 @@ def providers() -> str:
     """The provider block of the manual, once for each region."""
     page = (ROOT / "docs/migrate.md").read_text()
     (block,) = re.findall(r'^provider "aws" \{\n.*?^\}\n', page, re.DOTALL | re.MULTILINE)
-    block, endpoints = re.subn(r"http://localhost:\d+", ENDPOINT, block)
-    assert endpoints == 3, "SQS, SNS and STS are all local"
     first, second = (re.sub(r'(region\s*= )".*"', rf'\1"{it}"', block) for it in REGIONS)
     return REQUIRED + first + second.replace("{\n", '{\n  alias = "second"\n', 1)
 
@@ -54,7 +52,11 @@ class Project:
             [TOOLS / "bin/tofu", command, "-no-color", *options],
             check=False,
             cwd=self.folder,
-            env={"HOME": str(self.folder), "AWS_EC2_METADATA_DISABLED": "true"},
+            env={
+                "HOME": str(self.folder),
+                "AWS_EC2_METADATA_DISABLED": "true",
+                "AWS_ENDPOINT_URL": ENDPOINT,
+            },
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
