@@ -327,10 +327,13 @@ def test_the_story_of_a_call_ends_with_the_deletion_of_its_function(app):
     topic = topic_of(app, app.function("reader"))
     app.functions.put_function_concurrency(FunctionName="reader", ReservedConcurrentExecutions=0)
     ids = [call(app, 1), call(app, 2), app.sns.publish(TopicArn=topic, Message="3")["MessageId"]]
+    eventually(lambda: app.in_flight(QUEUE))
     eventually(lambda: app.attributes(QUEUE)["ApproximateNumberOfMessages"] == "2")
     app.functions.delete_function(FunctionName="reader")
     for it in ids:
         eventually(lambda it=it: re.search("dropped: .*the function was deleted", app.story(it)))
+    later = app.sns.publish(TopicArn=topic, Message="4")["MessageId"]
+    eventually(lambda: "there is no function" in app.story(later))
 
 
 def test_the_call_of_a_log_subscription_waits_in_the_queue(app):

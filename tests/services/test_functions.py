@@ -273,8 +273,8 @@ def test_apis_in_openapi_reach_a_queue_and_a_function(server, app):
     post("Rest")
     assert app.events_in("work") == [17]
     assert "POST /orders" in post("Http")
-    sends = api("ApiGatewayV2::Api", {"type": "aws_proxy", "integrationSubtype": "SQS-SendMessage"})
-    assert "REST APIs" in app.fails_to_deploy({"Http": sends}, stack="other")
+    purges = api("ApiGatewayV2::Api", {"type": "aws_proxy", "integrationSubtype": "SQS-PurgeQueue"})
+    assert "SQS-PurgeQueue" in app.fails_to_deploy({"Http": purges}, stack="other")
     assert len(server.new_warnings()) == 1
 
 

@@ -123,8 +123,8 @@ REFUSED = {
     "same type": resource("SQS::Queue", FifoQueue=True, RedrivePolicy=POLICY),
     "Unknown Attribute FifoQueue": resource("SQS::Queue", FifoQueue=False),
     "does not exist": resource("SQS::QueuePolicy", Queues=["/000000000000/no"], PolicyDocument={}),
-    "no queues": resource("Pipes::Pipe", Source=WORK, Target={"Ref": "News"}, RoleArn="any"),
-    "REST APIs": resource("ApiGatewayV2::Integration", IntegrationSubtype="SQS-SendMessage"),
+    "not to arn:aws:logs": resource("Pipes::Pipe", Source=WORK, Target="arn:aws:logs:::log-group"),
+    "SQS-PurgeQueue": resource("ApiGatewayV2::Integration", IntegrationSubtype="SQS-PurgeQueue"),
 }
 
 

@@ -17,8 +17,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 
 class Shop:
-    def __init__(self, tool, endpoint, folder):
+    def __init__(self, tool, endpoint, folder, source=None):
         self.app, self._tool, self._folder = Application(endpoint), tool, folder
+        self._source = HERE / (source or {"cdk": "cdk/app.js", "sam": "template.yaml"}[tool])
         self.outputs = {}
 
     def _run(self, *words):
@@ -39,13 +40,13 @@ class Shop:
         subprocess.run(words, check=True, cwd=self._folder, env=variables)
 
     def _cdk(self, release, *words):
-        app = ["--app", f"node {HERE}/cdk/app.js", "--context", f"release={release}"]
+        app = ["--app", f"node {self._source}", "--context", f"release={release}"]
         self._run("cdk", *words, *app, "--no-notices")
 
     def deploy(self, release=1):
         if self._tool == "sam":
             self._run(
-                *(os.environ["SAM"], "deploy", "--template", HERE / "template.yaml"),
+                *(os.environ["SAM"], "deploy", "--template", self._source),
                 *("--stack-name=shop", "--resolve-s3", "--capabilities=CAPABILITY_IAM"),
                 *("--parameter-overrides", f"Release={release}"),
             )
@@ -60,9 +61,9 @@ class Shop:
     def destroy(self):
         if self._tool == "sam":
             # Only the CDK has a function that empties the bucket.
-            bucket = {"Bucket": self.outputs["Bucket"]}
-            for it in self.app.s3.list_objects_v2(**bucket)["Contents"]:
-                self.app.s3.delete_object(**bucket, Key=it["Key"])
+            if bucket := self.outputs.get("Bucket"):
+                for key in self.app.keys_of(bucket):
+                    self.app.s3.delete_object(Bucket=bucket, Key=key)
             self._run(
                 os.environ["SAM"],
                 "delete",

@@ -1,8 +1,10 @@
 """The real CDK and SAM deploy an application unchanged, and it works."""
 
+import json
 import pathlib
 import re
 import sys
+import urllib.request
 
 import pytest
 from application import WITH_MINISTACK, Cluster, Server, eventually, under_with
@@ -39,6 +41,25 @@ def test_the_application_is_deployed_works_and_is_updated_and_destroyed(tool, tm
 
         shop.destroy()
         assert app.names() == [] and "shop" not in shop.stacks()
+        assert server.new_warnings() == []
+
+
+@pytest.mark.parametrize(("tool", "source"), [("sam", "ways.yaml"), ("cdk", "cdk/ways.js")])
+def test_an_http_api_and_pipes_are_deployed_work_and_are_updated_and_destroyed(
+    tool, source, tmp_path
+):
+    with Server(tmp_path) as server:
+        shop = Shop(tool, server.endpoint, tmp_path, source)
+        for release, item in enumerate(["shoes", "hat"], 1):
+            shop.deploy(release)
+            assert shop.outputs["Url"].startswith(server.endpoint)
+            for order in ({"is": "filtered"}, {"item": item}):
+                with urllib.request.urlopen(shop.outputs["Url"], json.dumps(order).encode()) as it:
+                    assert b"<SequenceNumber>" in it.read()
+            order = {"item": item, "group": f"release-{release}", "price": 50}
+            assert shop.app.events_in("done") == [{"order": order, "release": release}]
+        shop.destroy()
+        assert shop.app.names() == shop.app.pipes.list_pipes()["Pipes"] == []
         assert server.new_warnings() == []
 
 

@@ -7,6 +7,15 @@ use serde::{Deserialize, Serialize};
 /// The path for `GET` and `POST`.
 pub const FUNCTIONS_PATH: &str = "/admin/functions";
 
+/// Such as `function charge`. A pipe is reported like a function named `pipe orders`, which no function can be.
+pub fn title(name: &str) -> String {
+    if name.starts_with("pipe ") {
+        name.to_owned()
+    } else {
+        format!("function {name}")
+    }
+}
+
 /// The body of a `POST`. A `GET` returns the same without calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -60,6 +69,8 @@ pub enum CallEnd {
     /// The last attempt has failed, and this destination or dead-letter queue has the call.
     KeptIn(String),
     Handled,
+    /// This target of a pipe has them.
+    PassedOn(String),
     /// They have matched no filter, so the function has not seen them.
     Filtered,
 }

@@ -75,7 +75,7 @@ impl Delivery {
                 break;
             }
             let count = event::fitting(&records);
-            let (outcome, remarks) = match self
+            let (outcome, mut remarks) = match self
                 .function
                 .call(event::event(&records[..count]), limit, turn)
                 .await
@@ -111,9 +111,9 @@ impl Delivery {
             let of_topic = called
                 .first()
                 .filter(|_| self.mapping.source == Source::Topic);
-            let attempt = remarks.attempt.or(of_topic.map(Attempt::of_topic));
+            remarks.attempt = remarks.attempt.or(of_topic.map(Attempt::of_topic));
             if !called.is_empty() {
-                totals += self.settle(queue, called, &outcome, attempt).await;
+                totals += self.settle(queue, called, &outcome, remarks).await;
             }
         }
         totals
@@ -183,7 +183,7 @@ impl Delivery {
         queue: &Description,
         records: Vec<Record>,
         outcome: &Outcome,
-        attempt: Option<Attempt>,
+        remarks: Remarks,
     ) -> Totals {
         let (of, at) = (records.len(), Instant::now().into_std());
         let (failed, mut done): (Vec<_>, Vec<_>) = records
@@ -196,9 +196,10 @@ impl Delivery {
         };
         let reason = match outcome {
             Outcome::Failed(reason) => reason.clone(),
-            _ => "the function listed them in batchItemFailures".to_owned(),
+            _ => (remarks.reason)
+                .unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
         };
-        let notice = match (failed.first(), attempt) {
+        let notice = match (failed.first(), remarks.attempt) {
             (Some(_), None) => Some(Notice::BatchFailed {
                 failed: failed.iter().map(|it| it.id.clone()).collect(),
                 of,
@@ -232,6 +233,10 @@ impl Delivery {
             (None, _) => None,
         };
         self.delete(queue, &done).await;
+        if let Some(target) = remarks.target.filter(|_| !done.is_empty()) {
+            let ids = done.into_iter().map(|it| it.id).collect();
+            self.tell(Notice::PassedOn { ids, target, at }).await;
+        }
         if let Some(notice) = notice {
             self.tell(notice).await;
         }

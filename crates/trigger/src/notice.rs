@@ -35,6 +35,12 @@ pub enum Notice {
     },
     /// An asynchronous call has succeeded. It has the id that the publisher was told.
     Handled { id: String, at: Instant },
+    /// The target of a pipe has taken messages.
+    PassedOn {
+        ids: Vec<String>,
+        target: String,
+        at: Instant,
+    },
     /// Messages have matched no filter, and were deleted without a call.
     Filtered { ids: Vec<String>, at: Instant },
     /// A response has listed failures, which were deleted. Only the first time is reported.
@@ -61,6 +67,7 @@ impl Notice {
             Notice::Recovered
                 | Notice::StoppedInPause(_)
                 | Notice::Handled { .. }
+                | Notice::PassedOn { .. }
                 | Notice::Filtered { .. }
         )
     }
@@ -92,6 +99,7 @@ impl fmt::Display for Notice {
                 write!(f, "message {id} failed in attempt {attempt}, and {next}: {}", one_line(reason))
             }
             Notice::Handled { id, .. } => write!(f, "message {id} was handled"),
+            Notice::PassedOn { ids, target, .. } => write!(f, "messages for {}: {}", one_line(target), ids.len()),
             Notice::Filtered { ids, .. } => write!(f, "messages that matched no filter: {}", ids.len()),
             Notice::IgnoredFailures => f.write_str(
                 "warning: the response has batchItemFailures, but partial failures are off, so these messages are \

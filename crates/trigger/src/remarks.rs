@@ -18,6 +18,10 @@ pub(crate) struct Remarks {
     filtered: Vec<usize>,
     /// Present if the only record is an asynchronous call.
     pub(crate) attempt: Option<Attempt>,
+    /// The name of a pipe's target, which has the records that have not failed.
+    pub(crate) target: Option<String>,
+    /// Why the records in `batchItemFailures` have failed, if the bridge itself has listed them.
+    pub(crate) reason: Option<String>,
 }
 
 /// An attempt of an asynchronous call, and what follows if it has failed.

@@ -3,17 +3,13 @@
 from collections.abc import Callable
 from typing import Any
 
+from api_queues import check_subtype
 from client import Json
 from patches import Patches, service
 from stacks import Created, ResourceTypes
 
 INTEGRATION = "x-amazon-apigateway-integration"
 ANY_METHOD = "x-amazon-apigateway-any-method"
-
-
-def refuse_queues(subtype: str) -> None:
-    if subtype.startswith("SQS-"):
-        raise ValueError("MiniStack's HTTP APIs cannot call queues, but its REST APIs can")
 
 
 def routes_in(body: Json) -> dict[str, Json]:
@@ -29,6 +25,12 @@ def routes_in(body: Json) -> dict[str, Json]:
 
 
 def install(patches: Patches, types: ResourceTypes) -> None:
+    @patches.replace("app", "_parse_execute_api_url")
+    def with_root(parse: Callable[[str, str], Any], host: str, path: str) -> Any:
+        """A stack can print the address of an API without the slash that MiniStack needs."""
+        is_root = path.rpartition("/")[0] == "/_aws/execute-api"
+        return parse(host, f"{path}/" if is_root else path)
+
     @patches.replace("services.apigateway_v1", "_import_operation")
     def with_templates(original: Callable[..., None], *operation: Any, **named: Any) -> None:
         """Without its templates and responses, an integration cannot send to a queue."""
@@ -44,16 +46,11 @@ def install(patches: Patches, types: ResourceTypes) -> None:
                 apis._put_method_response(*method, str(response["statusCode"]), {})
                 apis._put_integration_response(*method, str(response["statusCode"]), selected)
 
-    @types.around("AWS::ApiGatewayV2::Integration")
-    def check(properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        refuse_queues(properties.get("IntegrationSubtype", ""))
-        return proceed(properties)
-
     @types.around("AWS::ApiGatewayV2::Api")
     def with_routes(properties: Json, proceed: Callable[[Json], Created]) -> Created:
         routes = routes_in(properties.get("Body") or {})
         for integration in routes.values():
-            refuse_queues(integration.get("integrationSubtype", ""))
+            check_subtype(integration.get("integrationSubtype", ""))
         created = proceed(properties)
         apis, provisioners = service("apigateway"), service("cloudformation.provisioners")
         if routes:
@@ -62,6 +59,8 @@ def install(patches: Patches, types: ResourceTypes) -> None:
             integration = {
                 "ApiId": created[0],
                 "IntegrationType": it.get("type", "").upper(),
+                "IntegrationSubtype": it.get("integrationSubtype", ""),
+                "RequestParameters": it.get("requestParameters", {}),
                 "IntegrationUri": it.get("uri", ""),
                 "PayloadFormatVersion": str(it.get("payloadFormatVersion", "2.0")),
             }

@@ -177,9 +177,12 @@ class CallQueues:
         """A node posts a message of a topic, and keeps it until this succeeds."""
         if headers.get("x-amz-sns-message-type") != "Notification":
             return Response.of(200, {})
-        if not find(arn):
-            return Response.of(404, {"message": f"there is no function {arn}"})
         event = topic_event(headers["x-amz-sns-subscription-arn"], envelope := json.loads(body))
+        if not find(arn):
+            # The subscription can have a dead-letter queue, so the message may not be dropped.
+            why = f"there is no function {arn}"
+            await asyncio.to_thread(self._report, arn, [envelope["MessageId"]], why)
+            return Response.of(404, {"message": why})
         try:
             with receipts() as calls:
                 self.post(arn, event, published_id=envelope["MessageId"])
@@ -259,10 +262,14 @@ class CallQueues:
             )
             calls = (AsyncCall.unpacked(it, function) for it in bodies)
             ids += [it.published_id for it in calls if it and it.published_id]
-            report: Json = {"function": name_in(function), "queue_arn": queue, "message_ids": ids}
-            report |= {"error": "the function was deleted", "is_dropped": True, "millis_ago": 0}
-            if ids:
-                self._zonemq.ask("/admin/functions", {"failed_calls": [report]})
+            self._report(function, ids, "the function was deleted", is_dropped=True)
+
+    def _report(self, function: str, ids: list[str], why: str, *, is_dropped: bool = False) -> None:
+        """Adds a failure that no trigger sees to the stories of these messages."""
+        call: Json = {"function": name_in(unqualified(function)), "queue_arn": queue_of(function)}
+        call |= {"message_ids": ids, "error": why, "is_dropped": is_dropped, "millis_ago": 0}
+        with contextlib.suppress(OSError):
+            self._zonemq.ask("/admin/functions", {"failed_calls": [call] if ids else []})
 
     def delete(self, queues: list[str]) -> None:
         for queue in queues:

@@ -130,13 +130,16 @@ class Zonemq:
 
     def post_form(self, service: str, form: bytes) -> tuple[int, Json, bytes]:
         """Passes on a call of the Query protocol. Its signature names the scope."""
-        from botocore import auth, awsrequest, credentials, httpsession  # noqa: PLC0415
+        from botocore import auth, awsrequest, credentials, exceptions, httpsession  # noqa: PLC0415
 
         url, (account, region) = self.regional or self.nodes[self._node], Scope.current()
         request = awsrequest.AWSRequest("POST", url, FORM | {"user-agent": AGENT_OF_MESSAGES}, form)
         auth.SigV4Auth(credentials.Credentials(account, SECRET), service, region).add_auth(request)
-        response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
-        return response.status_code, {}, response.content
+        try:
+            response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
+        except exceptions.BotoCoreError:
+            return 503, {}, b'{"message":"Service Unavailable"}'
+        return response.status_code, {"Content-Type": "text/xml"}, response.content
 
     def ask(self, path: str, body: Json | None = None) -> bytes:
         """One attempt at a path of zonemq's own. It is a POST if there is a body."""

@@ -35,6 +35,12 @@ def matching(records: list[Json], mapping: Json) -> list[Json]:
     return [record for record, it in decoded if any(matches(pattern, it) for pattern in patterns)]
 
 
+def remarks(records: list[Json], kept: list[Json]) -> Json:
+    """Tells a trigger the positions of the other records."""
+    handles = {it["receiptHandle"] for it in kept}
+    return {"filtered": [at for at, it in enumerate(records) if it["receiptHandle"] not in handles]}
+
+
 def as_document(record: Json) -> Json:
     """Patterns see into a body that is JSON. A body such as `17` stays text."""
     if "kinesis" in record:

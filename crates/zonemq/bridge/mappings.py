@@ -16,6 +16,7 @@ from ministack.core.concurrency import run_reentrant
 from ministack.core.responses import error_response_json
 
 import filters
+import queue_pipes
 from async_calls import AsyncCalls
 from call_queues import CallQueues
 from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
@@ -32,6 +33,7 @@ CHECK_SECONDS = 0.05
 # A trigger that stops waits a second for its open receive.
 STOP_TIMEOUT_SECONDS = 3
 SQS_BATCH = 10
+CHANGING_PATHS = re.compile("/event-source-mappings|/concurrency$|^/v1/pipes/")
 # The values of the settings that a template leaves out.
 DEFAULTS: Json = {
     "BatchSize": SQS_BATCH,
@@ -69,23 +71,34 @@ def check_settings(mapping: Json) -> None:
         )
 
 
+def functions_behind(mapping: Json, lines: Lines) -> list[Json] | None:
+    """`None` if it must take no messages. A pipe fails them if one of its functions is missing."""
+    if not (pipe := mapping.get("Pipe")):
+        function = is_served(mapping, lines) and find(mapping["FunctionArn"])
+        return [function] if function else None
+    stages = (pipe.get("Enrichment", ""), pipe["Target"])
+    found = {arn: it for arn in stages if ":lambda:" in arn and (it := find(arn))}
+    can_run = all(is_served(mapping | {"FunctionArn": it}, lines) for it in found)
+    return list(found.values()) if mapping["Enabled"] and can_run else None
+
+
 def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
-    """`None` if its function must not be called."""
-    function = is_of_queue(mapping) and is_served(mapping, lines) and find(mapping["FunctionArn"])
-    if not function:
+    """`None` if it gets no trigger."""
+    if not is_of_queue(mapping) or (functions := functions_behind(mapping, lines)) is None:
         return None
-    given = DEFAULTS | mapping
+    given, pipe = DEFAULTS | mapping, mapping.get("Pipe")
     concurrency = int(given["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
-    # A throttled call would count as a failure.
-    reserved = service("lambda_svc")._reserved_concurrency(function, function["config"])
-    if reserved is not None:
-        # Asynchronous calls are still taken one by one, so that they expire.
-        concurrency = min(concurrency, max(reserved, int(is_of_calls(mapping))))
+    for function in functions:
+        # A throttled call would count as a failure.
+        reserved = service("lambda_svc")._reserved_concurrency(function, function["config"])
+        if reserved is not None:
+            # Asynchronous calls are still taken one by one, so that they expire.
+            concurrency = min(concurrency, max(reserved, int(is_of_calls(mapping))))
     if not concurrency:
         return None
     return Scope.of(mapping["EventSourceArn"])._asdict() | {
         "id": mapping["UUID"],
-        "function": function["config"]["FunctionName"],
+        "function": f"pipe {pipe['Name']}" if pipe else functions[0]["config"]["FunctionName"],
         "queue": name_in(mapping["EventSourceArn"]),
         "batch_size": int(given["BatchSize"]),
         "window": int(given["MaximumBatchingWindowInSeconds"]),
@@ -99,6 +112,7 @@ class Readers(NamedTuple):
 
     queues: CallQueues
     calls: AsyncCalls
+    pipes: queue_pipes.QueuePipes
     open_messages: OpenMessages
 
 
@@ -121,6 +135,8 @@ class Mappings:
         patches.replace("services.lambda_svc", "_update_esm")(self._update)
         patches.replace("services.lambda_svc", "handle_request")(self._handle)
         types.around("AWS::Lambda::EventSourceMapping")(self._put_of_stack)
+        patches.replace("services.pipes", "handle_request")(self._handle)
+        types.around("AWS::Pipes::Pipe")(self._put_pipe_of_stack)
 
     def _check(self, given: Json) -> None:
         if mistake := filters.mistake_in(given):
@@ -166,7 +182,7 @@ class Mappings:
     async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
         """A mapping that is reported as disabled or deleted takes no further message."""
         response = await handle(*request)
-        if request[0] != "GET" and re.search("/event-source-mappings|/concurrency$", request[1]):
+        if request[0] != "GET" and CHANGING_PATHS.search(request[1]):
             await self.until_stopped()
         return response
 
@@ -186,10 +202,20 @@ class Mappings:
         asyncio.run(self.until_stopped())
         return created
 
+    def _put_pipe_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
+        """MiniStack would keep the parts that an update has dropped."""
+        pipe = service("pipes")._pipes[(created := proceed(properties))[0]]
+        if ":sqs:" in pipe["Source"]:
+            pipe["Enrichment"] = properties.get("Enrichment", "")
+            for name in ("SourceParameters", "EnrichmentParameters", "TargetParameters"):
+                pipe[name] = properties.get(name) or {}
+            asyncio.run(self.until_stopped())
+        return created
+
     def _enabled(self) -> list[Json]:
         lambda_svc = imported_service("lambda_svc")
         mappings = {it["UUID"]: it for it in lambda_svc._esms.all_values()} if lambda_svc else {}
-        mappings |= self._readers.queues.mappings
+        mappings |= self._readers.queues.mappings | queue_pipes.mappings()
         served = {it["id"] for it in self._served}
         self._records = {key: it for key, it in self._records.items() if key in served} | mappings
         return [
@@ -217,7 +243,11 @@ class Mappings:
 
     async def invoke(self, uuid: str, _headers: Json, body: bytes) -> Response:
         mapping = self._records.get(uuid)
-        if not (mapping and (function := find(mapping["FunctionArn"]))):
+        function = mapping and (mapping.get("Pipe") or find(mapping["FunctionArn"]))
+        if mapping and is_of_calls(mapping):
+            # The call of a function that has just been deleted still gets its outcome.
+            function = function or {"config": mapping}
+        if not (mapping and function):
             return Response.of(404, {"message": "the function or its mapping is gone"})
         response: Response = await run_reentrant(self._run, mapping, function, json.loads(body))
         return response
@@ -226,10 +256,7 @@ class Mappings:
         self, mapping: Json, function: Json, records: list[Json]
     ) -> tuple[Json, Json]:
         matching = filters.matching(records, mapping)
-        kept = {it["receiptHandle"] for it in matching}
-        remarks = {
-            "filtered": [at for at, it in enumerate(records) if it["receiptHandle"] not in kept]
-        }
+        remarks = filters.remarks(records, matching)
         if not matching:
             return {}, remarks
         result = service("lambda_svc")._execute_function(function, {"Records": matching})
@@ -244,6 +271,8 @@ class Mappings:
         with self._readers.open_messages.during_call(records, stay_hidden=is_call):
             if is_call:
                 result, remarks = self._readers.calls.run(function, *records)
+            elif "Pipe" in mapping:
+                result, remarks = self._readers.pipes.run(mapping, records)
             else:
                 result, remarks = self._filter_and_call(mapping, function, records)
         payload = result.get("body")

@@ -20,6 +20,9 @@ Step = Callable[[Json, Callable[[Json], Created]], Created]
 PROVISIONERS = "services.cloudformation.provisioners"
 STACKS = "services.cloudformation.stacks"
 RANDOM_CHARACTERS = 12
+OUTPUT = re.compile(rb"<OutputValue>[^<]*")
+# MiniStack's ids have eight characters, and those of APIs that really are on AWS have ten.
+API = re.compile(rb"https?://([0-9a-f]{8})\.execute-api\.(?:[\w-]+\.amazonaws\.com|localhost:\d+)")
 
 
 class Handler(Protocol):
@@ -116,14 +119,16 @@ def update_tags(zonemq: Zonemq, arn: str, old: Json, new: Json) -> None:
 
 
 def with_callers_host(zonemq: Zonemq, handle: Callable[..., Awaitable[Any]]) -> Callable[..., Any]:
-    """As in zonemq's own responses, the URL of a queue begins with the address that was called."""
+    """The URLs of queues, and of APIs in outputs, begin with the address that was called."""
 
     async def rewritten(method: str, path: str, headers: Json, *request: Any) -> Any:
         status, response_headers, body = await handle(method, path, headers, *request)
         own = "|".join(re.escape(it) for it in [*zonemq.nodes, zonemq.regional] if it)
         host = re.fullmatch(r"[\w.:\[\]-]+", headers.get("host", ""), re.ASCII)
         if host and isinstance(body, bytes):
-            body = re.sub(rf"(?:{own})(?=/\d{{12}}/)".encode(), f"http://{host[0]}".encode(), body)
+            here = f"http://{host[0]}".encode()
+            body = re.sub(rf"(?:{own})(?=/\d{{12}}/)".encode(), here, body)
+            body = OUTPUT.sub(lambda it: API.sub(here + rb"/_aws/execute-api/\1", it[0]), body)
         return status, response_headers, body
 
     return rewritten

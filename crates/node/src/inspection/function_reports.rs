@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use zonemq_admin::functions::{CallEnd, FunctionReport, FunctionState, ReportedCall};
+use zonemq_admin::functions::{CallEnd, FunctionReport, FunctionState, ReportedCall, title};
 use zonemq_admin::messages::TimelineEvent;
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::time::Millis;
@@ -51,10 +51,10 @@ fn bounded(text: &str) -> String {
 
 impl KeptCall {
     fn of(call: &ReportedCall, now: Millis) -> KeptCall {
-        let (function, error) = (bounded(&call.function), bounded(&call.error));
+        let (function, error) = (title(&bounded(&call.function)), bounded(&call.error));
         let ids = call.message_ids.iter();
         let failed = |end: &str| {
-            let says = format!("failed in the function {function}{end}: {error}");
+            let says = format!("failed in the {function}{end}: {error}");
             (TimelineEvent::FAILED, says)
         };
         let (event, says) = match &call.end {
@@ -64,10 +64,14 @@ impl KeptCall {
                 " for the last time, and sent to {}",
                 bounded(place)
             )),
-            CallEnd::Handled => ("handled", format!("handled by the function {function}")),
+            CallEnd::Handled => ("handled", format!("handled by the {function}")),
+            CallEnd::PassedOn(target) => (
+                "handled",
+                format!("passed on to {} by the {function}", bounded(target)),
+            ),
             CallEnd::Filtered => (
                 "filtered",
-                format!("dropped, because it matches no filter of the function {function}"),
+                format!("dropped, because it matches no filter of the {function}"),
             ),
         };
         KeptCall {

@@ -58,6 +58,7 @@ macro_rules! sources {
 }
 const SOURCES: &[(&str, &str)] = sources![
     "alarms.py",
+    "api_queues.py",
     "apis.py",
     "async_calls.py",
     "call_queues.py",
@@ -75,6 +76,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "outbox.py",
     "patches.py",
     "pipe_targets.py",
+    "queue_pipes.py",
     "runtimes.py",
     "server.py",
     "stack_queues.py",

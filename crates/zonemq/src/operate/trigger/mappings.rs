@@ -1,5 +1,5 @@
 //! Runs a trigger for each event source mapping that `MiniStack` has for a queue. The bridge also lists the queue with the
-//! asynchronous calls of a function as such a mapping.
+//! asynchronous calls of a function as such a mapping, and each pipe that reads a queue.
 //!
 //! A long poll names the mappings that are served, and returns when others are enabled. The bridge holds back its response
 //! to a client that disables a mapping until a poll no longer names it. So a mapping must be named for as long as its
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
+use zonemq_admin::functions::title;
 use zonemq_trigger::{Batching, Mapping, Source};
 
 use super::running::{Connection, GRACE, Outcome, Triggers};
@@ -177,7 +178,7 @@ impl Follower {
             match self.check(mapping).await {
                 Ok(triggers) => return triggers,
                 Err(why) if report_at.take_if(|at| *at <= Instant::now()).is_some() => {
-                    print_error!("function {}: paused, because {why}", mapping.function);
+                    print_error!("{}: paused, because {why}", title(&mapping.function));
                 }
                 Err(_) => {}
             }

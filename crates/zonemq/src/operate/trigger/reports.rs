@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use zonemq_admin::functions::{
-    CallEnd, FUNCTIONS_PATH, FunctionReport, FunctionState, ReportedCall,
+    CallEnd, FUNCTIONS_PATH, FunctionReport, FunctionState, ReportedCall, title,
 };
 use zonemq_trigger::{Notice, one_line};
 
@@ -85,6 +85,9 @@ impl Reports {
                 (vec![copy.clone(), id.clone()], at, end, Some(reason))
             }
             Notice::Handled { id, at } => (vec![id.clone()], at, CallEnd::Handled, None),
+            Notice::PassedOn { ids, target, at } => {
+                (ids.clone(), at, CallEnd::PassedOn(target.clone()), None)
+            }
             Notice::Filtered { ids, at } => (ids.clone(), at, CallEnd::Filtered, None),
             Notice::Paused(reason) | Notice::StoppedInPause(reason) => {
                 return function.state.paused = Some(one_line(reason));
@@ -152,18 +155,18 @@ impl Reports {
     pub(crate) fn summary(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for function in &self.functions {
-            let (name, error) = (&function.state.name, &function.last_error);
+            let (name, error) = (title(&function.state.name), &function.last_error);
             match function.state.failed_calls {
                 0 => {}
-                1 => lines.push(format!("1 call of the function {name} failed: {error}")),
+                1 => lines.push(format!("1 call of the {name} failed: {error}")),
                 count => lines.push(format!(
-                    "{count} calls of the function {name} failed, the last with: {error}"
+                    "{count} calls of the {name} failed, the last with: {error}"
                 )),
             }
             if function.dropped > 0 {
                 let count = function.dropped;
                 lines.push(format!(
-                    "the function {name} dropped {count} of its messages after the last attempt"
+                    "the {name} dropped {count} of its messages after the last attempt"
                 ));
             }
         }

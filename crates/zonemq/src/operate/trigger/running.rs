@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use zonemq_admin::functions::FunctionState;
+use zonemq_admin::functions::{FunctionState, title};
 use zonemq_keys::{AccessKey, Secret};
 use zonemq_trigger::{Mapping, Memory, Service, SqsError, StartError, Totals, Trigger};
 
@@ -138,8 +138,7 @@ impl Triggers {
     ) -> Result<Triggers, Failure> {
         let (service, mut all, mut functions) = (&connection.sqs, Vec::new(), Vec::new());
         for (function, mapping) in mappings {
-            let name = (function.as_ref())
-                .map_or_else(|| mapping.queue.clone(), |it| format!("function {it}"));
+            let name = (function.as_deref()).map_or_else(|| mapping.queue.clone(), title);
             let function = function.unwrap_or_else(|| mapping.url.function_name());
             let caller = match &connection.caller {
                 Some(caller) => caller.clone(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use zonemq_admin::functions::FunctionState;
+use zonemq_admin::functions::{FunctionState, title};
 use zonemq_admin::messages::{Peeked, TimelineEvent, Undelivered};
 
 use crate::client::view::View;
@@ -171,8 +171,8 @@ fn left(queue: &Queue, functions: &[FunctionState]) -> String {
     let pause = own.find_map(|it| {
         let why = it.paused.as_ref()?;
         Some(format!(
-            ". The function {} is paused, because {why}",
-            it.name
+            ". The {} is paused, because {why}",
+            title(&it.name)
         ))
     });
     let states = states.collect::<Vec<_>>().join(", ");

@@ -1,0 +1,96 @@
+"""The integration `SQS-SendMessage` of HTTP APIs. The caller gets the response of zonemq."""
+
+import asyncio
+import json
+import time
+import urllib.parse
+import uuid
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from ministack.core.responses import request_scope
+
+from client import Json, Scope, Zonemq
+from patches import Patches, service
+from stacks import PROVISIONERS, as_text
+
+SUBTYPE = "SQS-SendMessage"
+BODY = "$request.body"
+TEXTS = ("QueueUrl", "MessageBody", "DelaySeconds", "MessageGroupId", "MessageDeduplicationId")
+
+
+def check_subtype(subtype: str) -> None:
+    if subtype.startswith("SQS-") and subtype != SUBTYPE:
+        raise ValueError(f"An HTTP API can call SQS only with {SUBTYPE}, and not with {subtype}")
+
+
+def with_body(resolve: Callable[..., Any], expression: str, **request: Any) -> Any:
+    """MiniStack resolves all expressions but `$request.body`, and paths into it."""
+    if not expression.startswith(BODY) or BODY not in request["context_vars"]:
+        return resolve(expression, **request)
+    body, paths = request["context_vars"][BODY], service("eventbridge")
+    if expression == BODY:
+        return body.decode()
+    found = paths.select_json_path(f"${expression.removeprefix(BODY)}", json.loads(body or "{}"))
+    return None if found is paths.NO_MATCH or found is None else as_text(found)
+
+
+def as_form(given: Json) -> bytes:
+    """The request in the Query protocol, as API Gateway makes it."""
+    form = {"Action": "SendMessage"} | {it: given[it] for it in TEXTS if given.get(it)}
+    for kind in ("MessageAttribute", "MessageSystemAttribute"):
+        for at, (name, value) in enumerate(json.loads(given.get(f"{kind}s") or "{}").items(), 1):
+            form[f"{kind}.{at}.Name"] = name
+            form |= {f"{kind}.{at}.Value.{key}": it for key, it in value.items()}
+    return urllib.parse.urlencode(form).encode()
+
+
+def parameters_of(integration: Json, request: tuple[Any, ...], authorizer: Json) -> Json:
+    """The values of the parameter mappings."""
+    api, stage, path, method, headers, body, query, route, path_parameters = request
+    apis, now = service("apigateway"), time.time()
+    context = {
+        BODY: body,
+        "request.path": path,
+        "accountId": Scope.current().account,
+        "apiId": api,
+        "authorizer.jwt.claims": authorizer.get("authorizer_claims"),
+        "authorizer.lambda": authorizer.get("authorizer_lambda_context"),
+        "httpMethod": method,
+        "path": path if stage == "$default" else f"/{stage}{path}",
+        "requestId": str(uuid.uuid4()),
+        "requestTime": time.strftime("%d/%b/%Y:%H:%M:%S +0000", time.gmtime(now)),
+        "requestTimeEpoch": int(now * 1000),
+        "routeKey": route,
+        "stage": stage,
+    }
+    sources = {"request_headers": headers, "request_query": query or {}, "context_vars": context}
+    sources |= {"path_params": path_parameters or {}}
+    sources |= {"stage_vars": apis._get_stage_variables(api, stage)}
+    given = integration.get("requestParameters") or {}
+    return {key: apis._resolve_mapping_value(as_text(it), **sources) for key, it in given.items()}
+
+
+def install(patches: Patches, zonemq: Zonemq) -> None:
+    patches.replace("services.apigateway", "_resolve_mapping_atom")(with_body)
+
+    @patches.replace(PROVISIONERS, "_apigw_v2_integration_props")
+    def with_subtype(original: Callable[[Json], Json], properties: Json) -> Json:
+        check_subtype(subtype := properties.get("IntegrationSubtype", ""))
+        return original(properties) | {"integrationSubtype": subtype or None}
+
+    @patches.replace("services.apigateway", "_invoke_lambda_proxy")
+    async def send(
+        call_function: Callable[..., Awaitable[Any]], integration: Json, *request: Any, **named: Any
+    ) -> Any:
+        if not (subtype := integration.get("integrationSubtype") or "").startswith("SQS-"):
+            return await call_function(integration, *request, **named)
+        try:
+            check_subtype(subtype)
+            form = as_form(given := parameters_of(integration, request, named))
+        except (AttributeError, RecursionError, ValueError) as error:
+            refusal = json.dumps({"message": f"Bad Request: {error}"}).encode()
+            return 400, {"Content-Type": "application/json"}, refusal
+        account, region = Scope.current()
+        with request_scope(account, given.get("Region") or region):
+            return await asyncio.to_thread(zonemq.post_form, "sqs", form)

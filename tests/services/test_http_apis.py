@@ -1,0 +1,93 @@
+"""An HTTP API sends to a queue, at the address that its stack prints."""
+
+import hashlib
+import json
+import urllib.error
+import urllib.request
+
+import pytest
+from application import resource
+
+
+def post(url, body, **headers):
+    try:
+        with urllib.request.urlopen(urllib.request.Request(url, body.encode(), headers)) as it:
+            return it.status, it.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def deploy(app, stage="$default", route="POST /orders/{customer}", **parameters):
+    """Returns the outputs, each with the address of the API."""
+    api = {"ApiId": {"Ref": "Api"}}
+    resources = {
+        "Api": resource("ApiGatewayV2::Api", Name="shop", ProtocolType="HTTP"),
+        "Stage": resource("ApiGatewayV2::Stage", StageName=stage, AutoDeploy=True, **api),
+        "Send": resource(
+            "ApiGatewayV2::Integration",
+            IntegrationType="AWS_PROXY",
+            IntegrationSubtype="SQS-SendMessage",
+            PayloadFormatVersion="1.0",
+            RequestParameters=parameters,
+            **api,
+        ),
+        "Route": resource(
+            "ApiGatewayV2::Route",
+            RouteKey=route,
+            Target={"Fn::Sub": "integrations/${Send}"},
+            **api,
+        ),
+    }
+    outputs = {
+        "Attribute": {"Fn::GetAtt": ["Api", "ApiEndpoint"]},
+        "Built": {"Fn::Sub": "https://${Api}.execute-api.${AWS::Region}.${AWS::URLSuffix}"},
+    }
+    return app.deploy(resources, Outputs={key: {"Value": it} for key, it in outputs.items()})
+
+
+@pytest.mark.parametrize(("stage", "path"), [("$default", ""), ("live", "/live")])
+def test_the_caller_gets_the_response_of_the_queue_at_each_printed_address(anywhere, stage, path):
+    anywhere.queue("work")
+    outputs = deploy(anywhere, stage, QueueUrl=anywhere.url("work"), MessageBody="$request.body")
+    for url in outputs.values():
+        assert url.startswith(anywhere.endpoint)
+        status, response = post(f"{url}{path}/orders/ann", body := '{"shoes": "a&b=ü"}')
+        (message,) = anywhere.sqs.receive_message(QueueUrl=anywhere.url("work"))["Messages"]
+        assert (status, message["Body"]) == (200, body)
+        assert f"<MessageId>{message['MessageId']}<" in response
+        assert hashlib.md5(body.encode()).hexdigest() in response
+
+
+def test_the_default_route_is_at_the_printed_address_itself(app):
+    app.queue("work")
+    url = deploy(app, route="$default", QueueUrl=app.url("work"), MessageBody="$request.body")
+    assert post(url["Attribute"], "17")[0] == 200 and app.events_in("work") == [17]
+
+
+def test_each_part_of_a_request_can_be_mapped(app):
+    app.queue("work.fifo", FifoQueue="true")
+    shop = {"DataType": "String", "StringValue": "${request.header.shop}-${context.httpMethod}"}
+    url = deploy(
+        app,
+        QueueUrl=app.url("work.fifo"),
+        MessageBody="$request.body.order",
+        MessageGroupId="$request.path.customer",
+        MessageDeduplicationId="$request.querystring.id",
+        MessageAttributes=json.dumps({"shop": shop}),
+    )["Built"]
+    assert post(f"{url}/orders/ann?id=7", '{"order": {"size": 42}}', shop="north")[0] == 200
+    (message,) = app.sqs.receive_message(
+        QueueUrl=app.url("work.fifo"), AttributeNames=["All"], MessageAttributeNames=["All"]
+    )["Messages"]
+    ids = [message["Attributes"][f"Message{it}Id"] for it in ("Group", "Deduplication")]
+    assert (json.loads(message["Body"]), ids) == ({"size": 42}, ["ann", "7"])
+    assert message["MessageAttributes"]["shop"]["StringValue"] == "north-POST"
+
+
+def test_a_request_that_is_not_stored_gets_an_error(app):
+    url = deploy(app, QueueUrl=app.url("work"), MessageBody="$request.body.order")["Built"]
+    url += "/orders/ann"
+    status, response = post(url, '{"order": "shoes"}')
+    assert status == 400 and "NonExistentQueue" in response
+    app.queue("work")
+    assert [post(url, it)[0] for it in ("{}", "{x", "")] == [400] * 3 and app.is_empty("work")
