@@ -1,4 +1,4 @@
-//! Chaos does only what SQS and SNS are allowed to do, and only where no data is kept.
+//! Chaos does only what SQS and SNS are allowed to do, and only where clients need not sign.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::types::QueueAttributeName;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::task::JoinSet;
 use zonemq_faults::chaos::Behaviour;
 use zonemq_history::event::EventKind;
@@ -16,7 +16,6 @@ use zonemq_scenario::{Load, Workload};
 use zonemq_tests::binary::{errors, words};
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::queue::{Queue, bodies};
-use zonemq_tests::raw_http::Api;
 use zonemq_tests::{binary, client, web};
 use zonemq_workload::{ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded, Stopwatch};
 use zonemq_world::World;
@@ -294,13 +293,27 @@ async fn fault_is_for_one_queue_survives_a_restart_and_the_handle_of_a_copy_outl
 }
 
 #[tokio::test]
-async fn cluster_that_keeps_its_data_or_requires_signatures_rejects_chaos() {
-    let cluster = TestCluster::start_with(&["--zones", "a"]);
-    let fault =
-        json!({ "words": "chaos", "effects": [{ "on": "chaos", "behaviour": "redelivery" }] });
-    let (status, why) = Api::of(&cluster, 1).post("/admin/faults", &fault).await;
-    assert_eq!(status, 403);
-    assert!(why.contains("use `zonemq with` or `zonemq test`"), "{why}");
+async fn chaos_under_up_ends_with_a_restart_and_the_handle_of_a_copy_outlasts_that() {
+    let mut cluster = TestCluster::start_with(&["--zones", "a"]);
+    let orders = cluster.create_queue(1, "orders").await;
+    cluster.fault("chaos", "duplicate");
+    orders.send("a").await;
+    let received = orders.receive().await;
+    assert_eq!(bodies(&received), ["a", "a"]);
+    cluster.down();
+    cluster.up(&[]);
+    let orders = orders.through(&cluster.client(1));
+    orders.delete(&received[1]).await;
+    orders.send("b").await;
+    assert_eq!(bodies(&orders.receive().await), ["b"]);
+    assert_eq!(orders.counts().await.in_flight, 1);
+}
+
+#[tokio::test]
+async fn cluster_that_requires_signatures_rejects_chaos() {
     let (is_on, why) = Server::start(&["--auth", "on"]).fault(&["chaos", "redelivery"]);
     assert!(!is_on && why.contains("without --auth on"), "{why}");
+    let cluster = TestCluster::start_with(&["--zones", "a", "--auth", "on"]);
+    let why = errors(&cluster.try_fault("chaos redelivery"));
+    assert!(why.contains("without --auth on"), "{why}");
 }

@@ -3,10 +3,11 @@
 import os
 import pathlib
 import re
+import subprocess
 import sys
 
 import pytest
-from application import Application, Server, eventually, key_of, under_with
+from application import WITH_MINISTACK, Application, Server, eventually, key_of, under_with
 
 THREE_ZONES = ["--zones", "a,b,c", "--regional"]
 UPLOADS = """
@@ -166,3 +167,24 @@ assert app.endpoint in app.functions.invoke(FunctionName="f")["Payload"].read().
     python = f"{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
     code, printed = under_with(options, sys.executable, "-c", command, PATH=python)
     assert code == 0, printed
+
+
+def test_an_upload_counts_twice_while_chaos_is_on_under_up(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    variables = {"AWS_ENDPOINT_URL": app.endpoint, "AWS_DEFAULT_REGION": app.region}
+    variables |= {"AWS_ACCESS_KEY_ID": "zonemq", "AWS_SECRET_ACCESS_KEY": "zonemq"}
+    script = [sys.executable, "-Bc", "from deploy import *; deploy(); wait_until_started()"]
+    example = pathlib.Path(__file__).parents[2] / "examples/uploads"
+    subprocess.run(script, check=True, cwd=example, env=os.environ | variables)
+
+    def counted(customer):
+        app.s3.put_object(Bucket="photos", Key=f"{customer}/shoes.jpg", Body=bytes(500))
+        row = {"TableName": "usage", "Key": {"customer": {"S": customer}}}
+        eventually(lambda: "Item" in app.dynamodb.get_item(**row) and app.is_empty("uploads"))
+        return int(app.dynamodb.get_item(**row)["Item"]["stored_bytes"]["N"])
+
+    assert counted("before") == 500
+    assert cluster.run("fault", "chaos", "redelivery")[0] == 0
+    assert counted("during") == 1000
+    assert cluster.run("fault", "heal")[0] == 0
+    assert counted("after") == 500

@@ -116,7 +116,7 @@ pub enum FaultError {
     OutOfRange(&'static str, &'static str),
     /// The node does not allow chaos.
     #[error(
-        "chaos works only in temporary clusters that require no signatures: use `zonemq with` or `zonemq test`, without --auth on"
+        "chaos works only in local clusters that require no signatures: use `zonemq up`, `zonemq with` or `zonemq test`, without --auth on"
     )]
     ChaosNotAllowed,
     /// The node passes no calls on.

@@ -81,9 +81,9 @@ impl NodeConfig {
         }
     }
 
-    /// The state of chaos, if the node allows it.
+    /// The state of chaos, if it takes part in requests.
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
-        self.faults.as_ref()?.chaos()
+        self.faults.as_ref()?.chaos().filter(|it| it.is_awake())
     }
 
     /// Recommended size of a log file. One is preallocated in a few milliseconds, and filled in a few hundred under full

@@ -271,7 +271,13 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .merge(inspection::endpoints::routes(&node.inspection))
         .merge(console)
         .merge(event_catalog::endpoints::routes(&node.catalog))
-        .merge(fault_injection::endpoints::routes(config.faults.as_ref()))
+        .merge(fault_injection::endpoints::routes(
+            config.faults.as_ref(),
+            {
+                let api = node.api.clone();
+                move || api.authenticator.requires_signatures()
+            },
+        ))
         .route_layer(from_fn_with_state(
             node.access.clone(),
             path_permissions::check,

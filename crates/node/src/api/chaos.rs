@@ -3,7 +3,7 @@
 //! A queue or topic has at most one [`Behaviour`] at a time, such as duplicates, reordering, redelivery after a delete,
 //! empty polls, failed batch entries or server errors. This module produces them in front of the router, by changing
 //! commands and replies and by issuing ordinary commands of its own. The state machine knows nothing of chaos. The
-//! [`Ledger`] decides whether a request is affected, and records what was done.
+//! ledger decides whether a request is affected, and records what was done.
 
 use std::time::Duration;
 
@@ -11,18 +11,16 @@ use zonemq_faults::chaos::Behaviour;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Notified, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::NewMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
 
+use super::chaos_commands::{DUPLICATE_BIT, deleted_by, for_each_handle, request_of};
 use crate::fault_injection::chaos::Chaos;
-use crate::fault_injection::chaos::ledger::{Ledger, Request, Target, fingerprint};
+use crate::fault_injection::chaos::ledger::Request;
 use crate::routing::router::{Router, Unavailable};
 
-/// A bit that is set in the receive count of a duplicate's receipt handle, so that it differs from the original's handle.
-const DUPLICATE_BIT: u32 = 1 << 31;
 /// The receives that a withheld message needs: one by chaos, one for its delivery, and one for a retry.
 const RECEIVES_IF_WITHHELD: u32 = 3;
 /// The receives that a message needs if its first delete is ignored.
@@ -31,72 +29,6 @@ const RECEIVES_IF_REDELIVERED: u32 = 2;
 const OVERTAKE_WAIT: Duration = Duration::from_millis(100);
 
 type Executed = Result<Reply, Unavailable>;
-
-/// The ledger's key for a queue or topic.
-fn target(is_topic: bool, account: &str, name: &str) -> Target {
-    Target {
-        is_topic,
-        account: account.to_owned(),
-        name: name.to_owned(),
-    }
-}
-
-/// Describes a command for the ledger. Returns `None` if chaos never changes such a command.
-fn request_of(command: &Command, operation: &'static str) -> Option<Request> {
-    let of_queue = |queue: &QueueKey| target(false, &queue.account, &queue.name);
-    let body = |message: &NewMessage| fingerprint(&message.content.body);
-    let (target, bodies) = match command {
-        Command::SendMessages { queue, messages } => {
-            (of_queue(queue), messages.iter().map(body).collect())
-        }
-        Command::Publish { topic, messages } => {
-            let bodies = messages
-                .iter()
-                .filter(|it| it.is_message())
-                .map(|it| body(&it.message));
-            (target(true, &topic.account, &topic.name), bodies.collect())
-        }
-        Command::ReceiveMessages { queue, .. }
-        | Command::DeleteMessages { queue, .. }
-        | Command::ChangeMessageVisibilities { queue, .. } => (of_queue(queue), Vec::new()),
-        _ => return None,
-    };
-    Some(Request {
-        target,
-        command: command.name(),
-        operation,
-        bodies,
-    })
-}
-
-/// The queue or topic that a command deletes.
-fn deleted_by(command: &Command) -> Option<Target> {
-    match command {
-        Command::DeleteQueue { queue } => Some(target(false, &queue.account, &queue.name)),
-        Command::Topic(about) => match &**about {
-            TopicCommand::Delete { topic } => Some(target(true, &topic.account, &topic.name)),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
-/// Turns the receipt handles of duplicates in a command back into those of the originals, and notes their use in the
-/// ledger. So a duplicate's handle works even after the behaviour has ended.
-fn unmark_duplicates(command: &mut Command, ledger: &mut Ledger) {
-    let unmark = |handle: &mut ReceiptHandle| {
-        handle.receive_count &= !DUPLICATE_BIT;
-        ledger.used(handle);
-    };
-    match command {
-        Command::DeleteMessages { handles, .. } => handles.iter_mut().for_each(unmark),
-        Command::ChangeMessageVisibilities { changes, .. } => changes
-            .iter_mut()
-            .map(|(handle, _)| handle)
-            .for_each(unmark),
-        _ => {}
-    }
-}
 
 fn messages_of(outcome: Outcome) -> Vec<Notified> {
     match outcome {
@@ -144,7 +76,7 @@ impl Chaos {
         };
         let (behaviour, has_failed) = {
             let mut state = self.locked();
-            unmark_duplicates(command, &mut state.ledger);
+            for_each_handle(command, |handle| state.ledger.used(handle));
             let behaviour = state.behaviour_of(&request.target.name);
             state.ledger.counts(Behaviour::ServerError).chances += 1;
             let has_failed = state.ledger.observe(&request);
@@ -174,6 +106,31 @@ impl Chaos {
             }
             _ => call.execute(command).await,
         })
+    }
+
+    /// Changes the result of a receive that was already waiting when chaos was switched on. Other results stay as they are.
+    pub(crate) async fn join(
+        &self,
+        router: &Router,
+        operation: &'static str,
+        command: &Command,
+        by: Option<&Requester>,
+        executed: Executed,
+    ) -> Executed {
+        match (command, request_of(command, operation)) {
+            (Command::ReceiveMessages { queue, .. }, Some(request)) if !queue.is_fifo() => {
+                let behaviour = self.locked().behaviour_of(&request.target.name);
+                let call = Call {
+                    chaos: self,
+                    router,
+                    by,
+                    request,
+                    behaviour,
+                };
+                call.received(command, executed?).await
+            }
+            _ => executed,
+        }
     }
 }
 
@@ -272,16 +229,8 @@ impl Call<'_> {
 
     /// Executes a receive from a standard queue, which may return nothing, be reordered, or contain a duplicate.
     async fn receive(&self, queue: &QueueKey, command: &Command) -> Executed {
-        let &Command::ReceiveMessages {
-            max_messages,
-            wait_time,
-            visibility_timeout,
-            ..
-        } = command
-        else {
-            return self.execute(command).await;
-        };
-        if wait_time.is_none_or(|time| time == Seconds(0))
+        if let &Command::ReceiveMessages { wait_time, .. } = command
+            && wait_time.is_none_or(|time| time == Seconds(0))
             && self.chance(Behaviour::EmptyPoll)
             && let Some(description) = self.describe(queue).await
             && wait_time.unwrap_or(description.attributes.receive_message_wait_time) == Seconds(0)
@@ -290,7 +239,21 @@ impl Call<'_> {
         {
             return Ok(Ok(Outcome::Received(Vec::new())));
         }
-        let mut messages = match self.execute(command).await? {
+        self.received(command, self.execute(command).await?).await
+    }
+
+    /// Records the messages of a receive, and may reorder them or add a duplicate.
+    async fn received(&self, command: &Command, reply: Reply) -> Executed {
+        let &Command::ReceiveMessages {
+            ref queue,
+            max_messages,
+            visibility_timeout,
+            ..
+        } = command
+        else {
+            return Ok(reply);
+        };
+        let mut messages = match reply {
             Ok(outcome) => messages_of(outcome),
             error => return Ok(error),
         };

@@ -14,10 +14,12 @@ use zonemq_queue::topics::command::TopicError;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
+use super::chaos_commands::unmark_duplicates;
 use super::context::ApiContext;
 use super::service_call::Call;
 use super::template_queues::create_with_dead_letter_queue;
 use crate::body_memory::{MEMORY_TIMEOUT, NO_MEMORY_FOR_RESPONSE, large_size};
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
 use crate::routing::repeatable::Repeatable;
@@ -49,26 +51,27 @@ impl Missed {
 #[derive(Clone, Copy)]
 pub(super) enum Mode<'a> {
     Plain,
+    /// Like `Plain`, but chaos can be switched on while a receive waits.
+    BeforeChaos(&'a Chaos),
     Chaos(&'a Chaos),
     /// The first command of a request that a regional router may repeat, or is repeating.
     Repeatable(&'a Repeatable),
 }
 
 impl<'a> Mode<'a> {
-    /// The mode of a client's call. Chaos makes several commands of one request, so it ignores the router's id. `None` for
-    /// a repeat that must therefore not be executed.
-    pub(super) fn of(node: &'a ApiContext, repeatable: Option<&'a Repeatable>) -> Option<Mode<'a>> {
-        match repeatable {
-            Some(it) if !node.config.chaos().is_some_and(Chaos::has_been_on) => {
-                Some(Mode::Repeatable(it))
-            }
-            Some(it) if it.is_repeat() => None,
-            _ => Some(Mode::usual(node)),
-        }
+    /// The mode of a client's call. Chaos makes several commands of one request, and would ignore the router's id. So a
+    /// request with such an id meets no chaos, and routers send none while chaos is on.
+    pub(super) fn of(node: &'a ApiContext, repeatable: Option<&'a Repeatable>) -> Mode<'a> {
+        repeatable.map_or_else(|| Mode::usual(node), Mode::Repeatable)
     }
 
     fn usual(node: &'a ApiContext) -> Mode<'a> {
-        node.config.chaos().map_or(Mode::Plain, Mode::Chaos)
+        match node.config.faults.as_ref().and_then(ActiveFaults::chaos) {
+            None => Mode::Plain,
+            Some(chaos) if !chaos.is_awake() => Mode::BeforeChaos(chaos),
+            Some(_) if node.authenticator.requires_signatures() => Mode::Plain,
+            Some(chaos) => Mode::Chaos(chaos),
+        }
     }
 }
 
@@ -101,6 +104,7 @@ pub(super) async fn answer_in(
     if let Command::CreateQueue { queue, .. } = &command {
         node.groups.of_cluster().mistakes.note_creation(queue);
     }
+    unmark_duplicates(&mut command);
     let router = &node.router;
     if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
         && let Err(why) = node.authenticator.record_requirement(router).await
@@ -118,14 +122,14 @@ pub(super) async fn answer_in(
     }
     let by = requester.as_deref();
     let mut reply = match mode {
-        Mode::Plain | Mode::Repeatable(_) if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
+        Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
             Box::pin(router.describe_settings(&command, by)).await
         }
         // The rare paths are boxed, so that the future of a send stays small.
         Mode::Repeatable(it) if it.is_repeat() => {
             Box::pin(router.execute_repeat(&command, by, it)).await
         }
-        Mode::Plain | Mode::Repeatable(_) => {
+        Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) => {
             let id = match mode {
                 Mode::Repeatable(it) => it.id_for(&command),
                 _ => None,
@@ -144,6 +148,11 @@ pub(super) async fn answer_in(
             }
         }
     };
+    if let Mode::BeforeChaos(chaos) = mode
+        && chaos.is_on()
+    {
+        reply = Box::pin(chaos.join(router, call.operation(), &command, by, reply)).await;
+    }
     if matches!(reply, Ok(Err(CommandError::DeadLetterQueueDoesNotExist)))
         && matches!(&call, Call::Queues(call) if call.is_from_template())
     {

@@ -344,9 +344,6 @@ async fn answer(
     if let Call::Metrics(call) = call {
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
-    let Some(mode) = Mode::of(node, repeatable) else {
-        return call.unavailable(Repeatable::REFUSAL, request_id);
-    };
     if sender == Sender::Bridge {
         let mode = repeatable.map_or(Mode::Plain, Mode::Repeatable);
         let answered = Box::pin(execution::answer_in(
@@ -356,6 +353,7 @@ async fn answer(
             .await
             .unwrap_or_else(|missed| missed.into_response(request_id));
     }
+    let mode = Mode::of(node, repeatable);
     // The first attempt may have executed a second command for the queue that it has found, without the router's id.
     if let Some(kept) = kept.filter(|_| !repeatable.is_some_and(Repeatable::is_repeat)) {
         let answering = queue_lookup::answer(mode, node, caller, call, by, &kept, request_id);

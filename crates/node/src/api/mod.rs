@@ -3,6 +3,7 @@
 mod arn_lookup;
 pub(crate) mod bulk;
 pub(crate) mod chaos;
+mod chaos_commands;
 pub(crate) mod context;
 pub(crate) mod emulator_connections;
 pub(crate) mod execution;

@@ -14,7 +14,7 @@ use zonemq_world::Address;
 use zonemq_world::faulty::SharedFaultRules;
 
 use super::chaos::Chaos;
-use super::failing_services::{FailingServices, until_routers_know};
+use super::failing_services::{FailingServices, Probes};
 
 /// Ends faults when their time is over, if fault injection is enabled.
 pub(crate) async fn remove_expired(injected: Option<ActiveFaults>) {
@@ -35,8 +35,9 @@ pub struct ActiveFaults {
     recorder: Arc<OnceLock<Recorder>>,
     /// The state of chaos (misbehaving queues), if the node allows it.
     chaos: Option<Arc<Chaos>>,
-    /// Notified at each probe of a router, if the node passes calls on to another emulator.
-    probes: Option<Arc<Notify>>,
+    /// Whether the node passes calls on to another emulator.
+    has_other_services: bool,
+    probes: Arc<Probes>,
 }
 
 #[derive(Debug)]
@@ -59,16 +60,16 @@ impl ActiveFaults {
             changed: Arc::default(),
             recorder: Arc::default(),
             chaos: None,
-            probes: None,
+            has_other_services: false,
+            probes: Arc::default(),
         }
     }
 
-    /// Also allows chaos. Use this only on a node whose data is temporary and that requires no signatures: chaos may
-    /// execute a delete as a change of visibility, which access policies would check as another action.
+    /// Also allows chaos. If it `observes`, it counts the chances of behaviours at all times, which slows requests down.
     #[must_use]
-    pub fn allowing_chaos(self) -> Self {
+    pub fn allowing_chaos(self, observes: bool) -> Self {
         ActiveFaults {
-            chaos: Some(Arc::default()),
+            chaos: Some(Arc::new(Chaos::new(observes))),
             ..self
         }
     }
@@ -77,7 +78,7 @@ impl ActiveFaults {
     #[must_use]
     pub fn with_other_services(self) -> Self {
         ActiveFaults {
-            probes: Some(Arc::default()),
+            has_other_services: true,
             ..self
         }
     }
@@ -86,21 +87,25 @@ impl ActiveFaults {
         FailingServices::of(self.posted.lock().values().flat_map(|it| &it.effects))
     }
 
-    /// The failing services, for the response to a router's probe. Wakes the changes of faults that wait for that probe.
-    pub(crate) fn failing_services_for_router(&self) -> FailingServices {
-        self.probes.iter().for_each(|it| it.notify_waiters());
-        self.failing_services()
+    /// What routers must know: the failing services, and whether chaos is on.
+    fn for_routers(&self) -> (FailingServices, bool) {
+        (
+            self.failing_services(),
+            self.chaos().is_some_and(Chaos::is_on),
+        )
     }
 
-    /// Makes a change. If that concerns a service, it returns when routers apply it too.
+    /// The same for the response to a router's probe. Wakes the changes of faults that wait for that probe.
+    pub(crate) fn for_probe(&self) -> (FailingServices, bool) {
+        self.probes.note();
+        self.for_routers()
+    }
+
+    /// Makes a change. If that concerns routers, it returns when they apply it too.
     pub(super) async fn change<T>(&self, change: impl FnOnce() -> T) -> T {
-        let (before, result) = (self.failing_services(), change());
-        if let Some(probes) = self
-            .probes
-            .as_ref()
-            .filter(|_| self.failing_services() != before)
-        {
-            until_routers_know(probes).await;
+        let (before, result) = (self.for_routers(), change());
+        if self.for_routers() != before {
+            self.probes.until_routers_know().await;
         }
         result
     }
@@ -158,7 +163,7 @@ impl ActiveFaults {
     /// Activates a fault, and replaces an active one with the same number. Returns its number.
     pub fn post(&self, fault: Fault) -> Result<u64, FaultError> {
         fault.check()?;
-        if self.probes.is_none() && !FailingServices::of(fault.effects.iter()).is_empty() {
+        if !self.has_other_services && !FailingServices::of(fault.effects.iter()).is_empty() {
             return Err(FaultError::NoOtherServices);
         }
         let mut posted = self.posted.lock();

@@ -23,7 +23,10 @@ pub const FAULTS_ARE_OFF: &str =
     "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
 /// The routes for faults. If `injected` is `None`, fault injection is disabled, and all of them refuse.
-pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
+pub(crate) fn routes(
+    injected: Option<&ActiveFaults>,
+    requires_signatures: impl Fn() -> bool + Clone + Send + Sync + 'static,
+) -> Router {
     let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
         return Router::new()
@@ -31,6 +34,7 @@ pub(crate) fn routes(injected: Option<&ActiveFaults>) -> Router {
             .route(ONE, refuse.clone())
             .route(CHAOS, refuse);
     };
+    let post = move |State(injected), Json(fault)| post(injected, fault, requires_signatures());
     Router::new()
         .route(ALL, get(list).post(post).delete(heal))
         .route(ONE, axum::routing::post(renew).delete(undo))
@@ -45,8 +49,14 @@ async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
 }
 
 /// `POST /admin/faults`: activates a fault, and responds with `{"number": ...}`.
-async fn post(State(injected): State<ActiveFaults>, Json(fault): Json<Fault>) -> Response {
-    match injected.change(|| injected.post(fault)).await {
+async fn post(injected: ActiveFaults, fault: Fault, requires_signatures: bool) -> Response {
+    // Chaos may execute a delete as a change of visibility, which access policies would check as another action.
+    let posted = if requires_signatures && fault.effects.iter().any(|it| it.chaos().is_some()) {
+        Err(FaultError::ChaosNotAllowed)
+    } else {
+        injected.change(|| injected.post(fault)).await
+    };
+    match posted {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
         Err(error @ FaultError::ChaosNotAllowed) => {
             (StatusCode::FORBIDDEN, format!("{error}\n")).into_response()
@@ -123,7 +133,7 @@ mod tests {
     #[tokio::test]
     async fn a_fault_is_injected_listed_and_removed() {
         let shared_rules = SharedFaultRules::new();
-        let here = routes(Some(&ActiveFaults::new(1, shared_rules.clone())));
+        let here = routes(Some(&ActiveFaults::new(1, shared_rules.clone())), || false);
         let (status, text) = ask(&here, "POST", ALL, CUT).await;
         assert_eq!((status, text.as_str()), (StatusCode::OK, r#"{"number":1}"#));
         assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
@@ -148,9 +158,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn chaos_is_refused_while_signatures_are_required() {
+        let faults = ActiveFaults::new(1, SharedFaultRules::new()).allowing_chaos(false);
+        let chaos = r#"{"words": "chaos", "effects": [{"on": "chaos", "behaviour": "reorder"}]}"#;
+        for (must_sign, status) in [(true, StatusCode::FORBIDDEN), (false, StatusCode::OK)] {
+            let here = routes(Some(&faults), move || must_sign);
+            assert_eq!(ask(&here, "POST", ALL, chaos).await.0, status);
+            assert_eq!(faults.chaos().unwrap().is_awake(), !must_sign);
+        }
+    }
+
+    #[tokio::test]
     async fn a_node_without_fault_injection_says_how_to_enable_it() {
         for (method, path) in [("GET", ALL), ("POST", ALL), ("DELETE", "/admin/faults/1")] {
-            let (status, text) = ask(&routes(None), method, path, CUT).await;
+            let (status, text) = ask(&routes(None, || false), method, path, CUT).await;
             assert_eq!(status, StatusCode::FORBIDDEN);
             assert!(text.contains("--enable-faults"), "{text}");
         }

@@ -1,9 +1,10 @@
 //! The services of another emulator whose calls fail, and how routers learn of them.
 //!
 //! A router passes such calls on without a node, so that they outlast the loss of a zone. It reads the failing services from
-//! the responses to its probes.
+//! the responses to its probes, and likewise whether chaos is on.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -50,11 +51,29 @@ impl FailingServices {
     }
 }
 
-/// Waits until a router has read a change, if one probes this node. Its second probe shows that it has taken in the first.
-pub(super) async fn until_routers_know(probes: &Notify) {
-    for _ in 0..2 {
-        if timeout(PROBE_TIMEOUT, probes.notified()).await.is_err() {
-            return;
+/// The probes of routers at this node.
+#[derive(Debug, Default)]
+pub(super) struct Probes {
+    arrived: Notify,
+    has_router: AtomicBool,
+}
+
+impl Probes {
+    pub(super) fn note(&self) {
+        self.has_router.store(true, Ordering::Relaxed);
+        self.arrived.notify_waiters();
+    }
+
+    /// Waits until a router has read a change, if one probes this node. Its second probe shows that it has taken in the first.
+    pub(super) async fn until_routers_know(&self) {
+        for _ in 0..2 {
+            if !self.has_router.load(Ordering::Relaxed)
+                || timeout(PROBE_TIMEOUT, self.arrived.notified())
+                    .await
+                    .is_err()
+            {
+                return;
+            }
         }
     }
 }

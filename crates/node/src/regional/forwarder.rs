@@ -133,7 +133,10 @@ impl Forwarder {
     ) -> Result<Response<Content>, String> {
         let _open = self.standby.end_for_request();
         let is_api = needed == Reach::Majority;
-        let mut attempts = is_api.then(|| self.sessions.begin(request)).flatten();
+        let has_chaos = || self.nodes.choice.borrow().has_chaos;
+        let mut attempts = is_api
+            .then(|| self.sessions.begin(request, has_chaos()))
+            .flatten();
         let mut may_use_link =
             is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
         // Why the latest attempt has failed that may have had an effect.
@@ -189,7 +192,10 @@ impl Forwarder {
                      still take effect; it may be sent again."
                 ),
             };
-            if !attempts.as_mut().is_some_and(|it| it.go_on_after(&node)) {
+            if !attempts
+                .as_mut()
+                .is_some_and(|it| it.go_on_after(&node, has_chaos()))
+            {
                 return Err(why);
             }
             failed_node = Some(node);

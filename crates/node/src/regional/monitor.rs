@@ -57,6 +57,8 @@ pub(super) struct Choice {
     pub(super) problems: String,
     /// As the best node has last reported them.
     pub(super) failing_services: FailingServices,
+    /// Whether chaos is on at the best node.
+    pub(super) has_chaos: bool,
 }
 
 /// The task that keeps a [`Choice`] up to date.
@@ -128,14 +130,15 @@ impl Monitor {
     fn publish(&self, ranking: &Ranking, nodes: &Nodes) {
         let (order, now) = (ranking.order(), Instant::now());
         let first = order.first().copied();
+        let report = first.and_then(|it| ranking.report_of(it));
         let choice = Choice {
             nodes: (order
                 .iter()
                 .filter_map(|it| Some(nodes.get(*it)?.0.clone())))
             .collect(),
             problems: ranking.problems(),
-            failing_services: (first.and_then(|it| ranking.report_of(it)))
-                .map_or_default(|it| it.failing_services.clone()),
+            failing_services: report.map_or_default(|it| it.failing_services.clone()),
+            has_chaos: report.is_some_and(|it| it.has_chaos),
         };
         let has_started = ranking.len() >= nodes.len();
         (self.standby).all_but(ranking.undisputed_leader().filter(|_| has_started));

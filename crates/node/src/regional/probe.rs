@@ -52,6 +52,8 @@ pub(super) struct Report {
     pub(super) accepts: Accepts,
     #[serde(default, skip_serializing_if = "FailingServices::is_empty")]
     pub(super) failing_services: FailingServices,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_chaos: bool,
 }
 
 /// The features that a node offers a router besides single HTTP requests.
@@ -111,6 +113,8 @@ async fn report(
     reached.retain(|id| *id == node.config.id || answers(id));
     let (current, leaving) = (node.member_list.current(), node.member_list.leaving());
     let addresses = current.iter().chain(&leaving).map(|it| it.api.to_string());
+    let (failing_services, has_chaos) =
+        (node.config.faults.as_ref()).map_or_default(ActiveFaults::for_probe);
     let report = Report {
         reaches_majority: members.is_majority(|id| reached.contains(&id)),
         can_serve: health::can_serve(&node, &status),
@@ -127,8 +131,8 @@ async fn report(
             repeats: true,
             link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION),
         },
-        failing_services: (node.config.faults.as_ref())
-            .map_or_default(ActiveFaults::failing_services_for_router),
+        failing_services,
+        has_chaos,
     };
     ([(FREE_CONNECTIONS, "")], Json(report))
 }

@@ -4,11 +4,15 @@
 //! The router decodes no request, so the node decides what the id covers: `routing/resumable.rs` for a receive, and
 //! `routing/repeatable.rs` for all other requests. Each open request has a session of its own, in which a Raft group keeps
 //! one reply. So the memory for replies follows the peak of open requests, however long one of them waits.
+//!
+//! Chaos would ignore the id. So a request gets none while chaos is on, and a node keeps chaos away from each request that has
+//! one. The exception is a receive that waits already: it meets chaos when it ends, and is not resumed while chaos is on.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::Request;
+use axum::http::header::USER_AGENT;
+use axum::http::{HeaderValue, Request};
 use bytes::Bytes;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -17,6 +21,7 @@ use zonemq_world::Random;
 use super::caller::Identity;
 use super::operations::is_receive;
 use super::upstream::Upstream;
+use crate::bridge;
 use crate::leader::request_ids::{LoneTicket, Session};
 use crate::routing::repeatable::Repeatable;
 use crate::routing::resumable::Resumable;
@@ -44,7 +49,12 @@ impl Sessions {
     }
 
     /// Numbers a request of SQS or SNS. Returns `None` if it gets only one attempt.
-    pub(super) fn begin(&self, request: &Request<Bytes>) -> Option<Attempts> {
+    pub(super) fn begin(&self, request: &Request<Bytes>, has_chaos: bool) -> Option<Attempts> {
+        let agent = || request.headers().get(USER_AGENT).map(HeaderValue::as_bytes);
+        // Nodes spare the bridge from chaos.
+        if has_chaos && !agent().is_some_and(|it| it.starts_with(bridge::AGENT.as_bytes())) {
+            return None;
+        }
         let is_receive = is_receive(request);
         let session = if is_receive {
             &self.of_receives
@@ -92,7 +102,7 @@ impl Attempts {
     }
 
     /// Counts an attempt that has failed at this node. Returns whether another one may follow.
-    pub(super) fn go_on_after(&mut self, node: &Upstream) -> bool {
+    pub(super) fn go_on_after(&mut self, node: &Upstream, has_chaos: bool) -> bool {
         self.failed += 1;
         self.first_lease_ends.get_or_insert(node.leased_until());
         let (most, longest) = if self.is_receive {
@@ -100,6 +110,6 @@ impl Attempts {
         } else {
             (MAX_REPEATS, LONGEST_OTHER)
         };
-        self.failed <= most && self.began.elapsed() <= longest
+        self.failed <= most && self.began.elapsed() <= longest && !(self.is_receive && has_chaos)
     }
 }

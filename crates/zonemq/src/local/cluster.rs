@@ -258,9 +258,9 @@ impl Cluster {
         self.temporary && self.nodes.len() == 1 && !self.is_measured
     }
 
-    /// Whether its nodes allow chaos.
+    /// Whether its nodes allow chaos. An image that keeps its data may hold messages that matter.
     pub(crate) fn allows_chaos(&self) -> bool {
-        self.temporary && self.service.auth != Some(Auth::On)
+        (self.temporary || !self.audience.is_of_tests()) && self.service.auth != Some(Auth::On)
     }
 
     /// The address of the first node, for clients.

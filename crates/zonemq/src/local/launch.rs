@@ -144,6 +144,7 @@ pub(crate) fn start(
     }
     if cluster.allows_chaos() {
         command.arg("--allow-chaos");
+        command.args(cluster.temporary.then_some("--count-chances"));
     }
     if !cluster.formed && node.id == cluster.nodes[0].id {
         command.arg("--bootstrap");

@@ -202,9 +202,12 @@ pub(crate) struct NodeArgs {
     /// Never sync: only for the single node of a temporary cluster
     #[arg(long, hide = true, requires = "enable_faults")]
     pub(crate) skip_syncs: bool,
-    /// Allow chaos: only for the nodes of temporary clusters
+    /// Allow chaos: only for the nodes of local clusters
     #[arg(long, hide = true, requires = "enable_faults")]
     pub(crate) allow_chaos: bool,
+    /// Count the chances of chaos while it is off: only for the nodes of temporary clusters
+    #[arg(long, hide = true, requires = "allow_chaos")]
+    pub(crate) count_chances: bool,
     #[command(flatten)]
     pub(crate) other_services: OtherServicesArgs,
     /// Initial faults as JSON

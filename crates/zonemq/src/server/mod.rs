@@ -372,7 +372,7 @@ fn active_faults(
     let Some(book) = book else { return Ok(None) };
     let mut active_faults = ActiveFaults::new(args.id, book);
     if args.allow_chaos {
-        active_faults = active_faults.allowing_chaos();
+        active_faults = active_faults.allowing_chaos(args.count_chances);
     }
     if args.other_services.other_services.is_some() {
         active_faults = active_faults.with_other_services();

@@ -7,6 +7,8 @@
 
 pub(crate) mod ledger;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -17,13 +19,18 @@ use zonemq_faults::chaos::{Behaviour, Example, Report};
 
 /// The active behaviours and the ledger of a node that allows chaos.
 #[derive(Debug, Default)]
-pub(crate) struct Chaos(Mutex<State>);
+pub(crate) struct Chaos {
+    state: Mutex<State>,
+    /// Whether a behaviour is active. Requests read this without the lock.
+    is_on: AtomicBool,
+    /// Whether the ledger also counts the chances of behaviours while none is active.
+    observes: bool,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
     /// The active behaviours, each with the name of the queue or topic that it affects, or `None` for all.
     active: Vec<(Behaviour, Option<String>)>,
-    has_been_on: bool,
     pub(crate) ledger: Ledger,
 }
 
@@ -37,19 +44,34 @@ impl State {
 }
 
 impl Chaos {
+    pub(super) fn new(observes: bool) -> Chaos {
+        Chaos {
+            observes,
+            ..Chaos::default()
+        }
+    }
+
     pub(crate) fn locked(&self) -> MutexGuard<'_, State> {
-        self.0.lock()
+        self.state.lock()
     }
 
     pub(super) fn set(&self, active: Vec<(Behaviour, Option<String>)>) {
         let mut state = self.locked();
-        state.has_been_on |= !active.is_empty();
+        let was_on = self.is_on.swap(!active.is_empty(), Ordering::Relaxed);
+        if !(was_on || self.observes || active.is_empty()) {
+            // The ledger has missed the requests since the last time, and its one-time failures must happen again.
+            state.ledger = Ledger::default();
+        }
         state.active = active;
     }
 
-    /// Whether any behaviour is or was active. Its traces, such as marked receipt handles, outlast it.
-    pub(crate) fn has_been_on(&self) -> bool {
-        self.locked().has_been_on
+    pub(crate) fn is_on(&self) -> bool {
+        self.is_on.load(Ordering::Relaxed)
+    }
+
+    /// Whether requests pass through chaos. Otherwise, it costs them nothing.
+    pub(crate) fn is_awake(&self) -> bool {
+        self.observes || self.is_on()
     }
 
     pub(super) fn report(&self) -> Report {
