@@ -10,3 +10,4 @@ pub mod refusals;
 pub mod requests;
 pub mod responses;
 pub mod stopped_nodes;
+pub mod story;

@@ -15,7 +15,9 @@ const FAILURE_SKEW_MILLIS: u64 = 1000;
 pub struct TimelineEvent {
     pub at_millis: u64,
     /// `sent`, `received`, `returned`, `hidden`, `deleted` or `moved`; `failed`, `handled` or `filtered` for a call of a
-    /// function; `published`, and then `copied`, `queued`, `duplicate` or `not_copied` for each subscriber.
+    /// function; `published`, and then `copied`, `queued`, `duplicate` or `not_copied` for each subscriber. For an
+    /// endpoint, `attempt_failed`, `attempt_unknown`, `delivered`, `dropped` or `copied` follow, and its dead letter has a
+    /// `dead_letter`.
     pub event: String,
     /// The queue that held the message, or that of the subscriber. Empty for `published`.
     pub queue: String,
@@ -25,7 +27,7 @@ pub struct TimelineEvent {
     /// Whether a `sent` or `published` repeated an earlier one, and was dropped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_duplicate: bool,
-    /// Whether a `copied` went to the dead-letter queue of the subscription.
+    /// Whether the event has put a message into the dead-letter queue of a subscription.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_dead_letter: bool,
     /// The event in a sentence.
@@ -33,6 +35,61 @@ pub struct TimelineEvent {
     /// The id that the message has had since then, or had before, if it is another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_id: Option<String>,
+    /// The subscriber or the function that the event is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subscriber: Option<Subscriber>,
+    /// What has become of the message for that subscriber, after this event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<CopyOutcome>,
+    /// The request to an endpoint that has ended with this event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<Attempt>,
+}
+
+/// A subscriber of a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Subscriber {
+    /// Its name in a sentence: that of a queue, a URL without credentials, or "the function NAME".
+    pub name: String,
+    /// The ARN of its queue, the id of its subscription, or the name of its outbox once that has ended. Empty for the
+    /// call of a function.
+    pub id: String,
+}
+
+impl Subscriber {
+    /// A function, whose name may end with an alias.
+    pub fn function(name: &str, id: String) -> Subscriber {
+        let name = format!("the function {name}");
+        Subscriber { name, id }
+    }
+}
+
+/// What has become of a published message for one subscriber.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CopyOutcome {
+    /// It waits for an attempt, or for the dead-letter queue after its last one.
+    Waiting,
+    /// The server of a function has taken it, and the function has not handled it yet.
+    Accepted,
+    Delivered,
+    /// A filter, a queue or a missing confirmation has kept it from the subscriber.
+    NotCopied,
+    DeadLetter,
+    Dropped,
+    /// It no longer waits, and no node that responds knows why.
+    Unknown,
+}
+
+/// A request that has offered a message to an endpoint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// Counted from 1.
+    pub number: u32,
+    /// The HTTP status of the response, if there was one.
+    pub status: Option<u16>,
+    /// When the next attempt is due, if there is one.
+    pub next_at_millis: Option<u64>,
 }
 
 impl TimelineEvent {
@@ -44,14 +101,22 @@ impl TimelineEvent {
     /// The events of all nodes in order, each node's in the order in which it has told them. `held` has the time and the
     /// queue of the send, if a queue holds the message.
     pub fn merged(mut life: Vec<TimelineEvent>, held: Option<(u64, &str)>) -> Vec<TimelineEvent> {
-        // A message that was moved back begins with this move.
-        let has_beginning = |it: &TimelineEvent| it.event == "sent" || it.other_id.is_some();
-        if !life.iter().any(has_beginning) {
+        if !life.iter().any(TimelineEvent::is_beginning) {
             life.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
         }
         life.sort_by_key(|it| (it.at_millis, it.event != TimelineEvent::PUBLISHED));
         TimelineEvent::put_failures_after_receives(&mut life);
         life
+    }
+
+    /// Whether a history can begin with this event. That of a message that was moved back begins with the move.
+    pub(crate) fn is_beginning(&self) -> bool {
+        ["sent", TimelineEvent::PUBLISHED].contains(&&*self.event) || self.other_id.is_some()
+    }
+
+    /// Whether a trigger has reported this event, as the end of a call of its function.
+    pub(crate) fn is_call(&self) -> bool {
+        [TimelineEvent::FAILED, "handled", "filtered"].contains(&&*self.event)
     }
 
     /// Each failed call follows a receive of its own.

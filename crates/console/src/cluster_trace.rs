@@ -2,9 +2,9 @@
 
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use zonemq_admin::messages::TimelineEvent;
+use zonemq_admin::story::{NodeEvents, Story};
 use zonemq_node::url_query::message_id;
 use zonemq_node::{Inspector, Refusal};
 
@@ -12,10 +12,8 @@ use zonemq_node::{Inspector, Refusal};
 #[derive(Debug, Serialize)]
 pub(crate) struct Traces {
     nodes: Vec<NodeTrace>,
-    /// In order.
-    life: Vec<TimelineEvent>,
-    /// Earlier events may be missing.
-    life_since_millis: Option<u64>,
+    #[serde(flatten)]
+    story: Story,
     /// The message with its content, if a queue holds it.
     message: Option<Value>,
 }
@@ -59,69 +57,21 @@ pub(crate) async fn everywhere(
             why,
         });
     }
-    let (life, life_since_millis) = merged_timeline(&nodes);
     Ok(Json(Traces {
+        story: story_of(&nodes),
         nodes,
-        life,
-        life_since_millis,
         message: node.message(id).await,
     }))
 }
 
-/// The events that all nodes have recorded while they led, and since when they are complete.
-fn merged_timeline(nodes: &[NodeTrace]) -> (Vec<TimelineEvent>, Option<u64>) {
-    let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
-    let events =
-        |trace: &Value| serde_json::from_value::<Vec<TimelineEvent>>(trace["life"].clone());
-    let life = traces().filter_map(|it| events(it).ok()).flatten();
-    let held = traces().find_map(|trace| {
+fn story_of(nodes: &[NodeTrace]) -> Story {
+    let events = |node: &NodeTrace| NodeEvents::deserialize(node.trace.as_ref()?).ok();
+    let parts: Vec<_> = nodes.iter().map(|node| (node.id, events(node))).collect();
+    let mut traces = nodes.iter().filter_map(|node| node.trace.as_ref());
+    let held = traces.find_map(|trace| {
         let at = trace["message"]["sent_at_millis"].as_u64()?;
         let source = trace["message"]["dead_letter_source"].as_str();
         Some((at, source.or(trace["queue"].as_str())?))
     });
-    let life = TimelineEvent::merged(life.collect(), held);
-    let since = traces().filter_map(|trace| trace["life_since_millis"].as_u64());
-    (life, since.max())
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn node(id: u64, trace: Option<Value>) -> NodeTrace {
-        NodeTrace {
-            id,
-            zone: "a".to_owned(),
-            trace,
-            why: None,
-        }
-    }
-
-    #[test]
-    fn message_timeline_merges_the_events_of_all_leaders() {
-        let event = |at: u64, event: &str| json!({"at_millis": at, "event": event, "queue": "q", "says": event});
-        let nodes = [
-            node(
-                1,
-                Some(json!({"life": [event(9, "deleted")], "life_since_millis": 5})),
-            ),
-            node(2, None),
-            node(
-                3,
-                Some(json!({"life": [event(1, "sent")], "life_since_millis": 1})),
-            ),
-        ];
-        let (life, since) = merged_timeline(&nodes);
-        let actual: Vec<&str> = life.iter().map(|event| event.event.as_str()).collect();
-        assert_eq!((actual, since), (vec!["sent", "deleted"], Some(5)));
-    }
-
-    #[test]
-    fn message_timeline_begins_with_the_send_even_if_it_was_not_recorded() {
-        let trace = json!({"queue": "q", "message": {"sent_at_millis": 3}, "life": []});
-        let (life, _) = merged_timeline(&[node(1, Some(trace))]);
-        assert_eq!(life, [TimelineEvent::sent(3, "q")]);
-    }
+    Story::of(&parts, held)
 }

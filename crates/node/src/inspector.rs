@@ -69,7 +69,8 @@ impl Inspector {
 
     /// A summary of the queues and messages of each group, by its number. A group that does not answer is missing.
     pub async fn contents(&self) -> BTreeMap<u32, Contents> {
-        let parts = GroupQuery::Contents.ask_all(&self.0.router, |it| ready(contents_in(&it)));
+        let parts = GroupQuery::Contents
+            .ask_all(&self.0.router, |it| ready(contents_in(&it, &self.0.config)));
         parts.await.into_iter().flatten().flatten().collect()
     }
 

@@ -232,6 +232,7 @@ impl Node {
             message_counters: MessageCounters::default(),
             queue_history: QueueHistory::default(),
             topic_counts: Arc::default(),
+            terms: Arc::default(),
             mistakes: Arc::new(Mistakes::new(config.setup.gives_hints)),
             partition_readings: PartitionReadings::default(),
             send_load: Arc::default(),
@@ -311,7 +312,7 @@ impl Node {
         cluster_tasks::start(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
-        group_tasks::start(&router, &service, events, &mut background);
+        group_tasks::start(&world, &router, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
         background.spawn(

@@ -86,7 +86,7 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Omissions(message) => {
             json(&topics::omissions_in(one, &serde_json::from_value(message).ok()?).await)
         }
-        GroupQuery::Contents => json(&contents_in(&all)),
+        GroupQuery::Contents => json(&contents_in(&all, &inspection.config)),
         GroupQuery::Report(queue) => json(&QueueReport::detailed(inspection, &queue).await),
         GroupQuery::PartitionReport(queue) => {
             json(&QueueReport::detailed_in(inspection, &one, &queue).await)

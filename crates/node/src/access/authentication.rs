@@ -13,7 +13,7 @@ use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::timeout;
-use zonemq_keys::{AccessKey, ClusterKey, Secret};
+use zonemq_keys::{AccessKey, ClusterKey, ROOT_KEY_PREFIX, Secret};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
 use zonemq_queue::command::{Command, Outcome};
@@ -362,9 +362,11 @@ impl Authenticator {
         let claim = Claim::read(request).map_err(|refusal| refusal.to_string())?;
         let claim = claim.ok_or("the request is not signed")?;
         let root = self.root.iter().find(|key| key.id == claim.access_key());
-        let root = root.ok_or(
-            "it is not signed with the root access key: this node has another --cluster-key, or none",
-        )?;
+        let root = root.ok_or(if claim.access_key().starts_with(ROOT_KEY_PREFIX) {
+            "it is not signed with the root access key: this node has another --cluster-key, or none"
+        } else {
+            "its access key lacks the operator's rights, which only the root access key has"
+        })?;
         let key = claim.signing_key(root.secret.expose());
         let is_for_sqs = claim.service() == "sqs";
         let service = if is_for_sqs { "sqs" } else { OWN_SERVICE };

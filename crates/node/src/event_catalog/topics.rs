@@ -58,6 +58,8 @@ struct Topic {
     breaches: TopicViolations,
     /// The number of messages published while this node was the leader. The counts of subscribers cover the same time.
     published: u64,
+    /// When this node first led the group since its start. Its counts begin then.
+    counted_since_millis: Option<u64>,
     published_per_second: f64,
     delivered_per_second: f64,
     subscribers: Vec<SubscriberInfo>,
@@ -186,6 +188,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
             contract: contract.and_then(|text| Contract::parse(text)),
             breaches: replica.contracts.of(&topic.key),
             published: traffic.published.total,
+            counted_since_millis: replica.terms.first_led().map(|it| it.0),
             published_per_second: traffic.published.per_second(now),
             delivered_per_second: traffic.delivered.per_second(now),
             subscribers: subscribers.collect(),

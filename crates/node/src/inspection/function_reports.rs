@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_admin::functions::{CallEnd, FunctionReport, FunctionState, ReportedCall, title};
-use zonemq_admin::messages::TimelineEvent;
+use zonemq_admin::messages::{CopyOutcome, Subscriber, TimelineEvent};
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::time::Millis;
 
@@ -40,7 +40,9 @@ struct Reported {
 struct KeptCall {
     at: Millis,
     queue: String,
+    function: String,
     event: &'static str,
+    outcome: CopyOutcome,
     says: String,
     messages: Vec<MessageId>,
 }
@@ -74,10 +76,19 @@ impl KeptCall {
                 format!("dropped, because it matches no filter of the {function}"),
             ),
         };
+        let outcome = match &call.end {
+            CallEnd::Failed if call.is_dropped => CopyOutcome::Dropped,
+            CallEnd::Failed => CopyOutcome::Accepted,
+            CallEnd::KeptIn(_) => CopyOutcome::DeadLetter,
+            CallEnd::Handled | CallEnd::PassedOn(_) => CopyOutcome::Delivered,
+            CallEnd::Filtered => CopyOutcome::NotCopied,
+        };
         KeptCall {
             at: Millis(now.0.saturating_sub(call.millis_ago)),
             queue: bounded(call.queue_arn.rsplit(':').next().unwrap_or_default()),
+            function,
             event,
+            outcome,
             says,
             messages: ids.filter_map(|id| message_id(id).ok()).collect(),
         }
@@ -85,7 +96,8 @@ impl KeptCall {
 
     fn bytes(&self) -> usize {
         let ids = self.messages.capacity() * size_of::<MessageId>();
-        size_of::<KeptCall>() + self.queue.capacity() + self.says.capacity() + ids
+        let texts = self.queue.capacity() + self.function.capacity() + self.says.capacity();
+        size_of::<KeptCall>() + texts + ids
     }
 }
 
@@ -136,6 +148,8 @@ impl FunctionReports {
             event: call.event.to_owned(),
             queue: call.queue.clone(),
             says: call.says.clone(),
+            subscriber: Some(Subscriber::function(&call.function, String::new())),
+            outcome: Some(call.outcome),
             ..TimelineEvent::default()
         };
         calls.map(event).collect()

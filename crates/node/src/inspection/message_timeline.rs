@@ -1,11 +1,13 @@
 //! The timeline of a message: its sends, receives and deletes, as each leader has recorded them.
 
-use zonemq_admin::messages::TimelineEvent;
+use zonemq_admin::messages::{CopyOutcome, TimelineEvent};
 use zonemq_queue::command::Moved;
 use zonemq_queue::ids::{MessageId, QueueKey, TopicKey};
 use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::topics::omission::Omission;
 
 use super::backlog::duration;
+use super::endpoint_timeline;
 use super::subscriber_names::SubscriberNames;
 use crate::statistics::message_events::{EventKind, MessageEvent, MessageHistory, Miss};
 
@@ -35,19 +37,8 @@ pub(super) fn timeline_of(
     let (mut was_sent, mut deliveries) = (false, 0);
     for event in &history.events {
         let MessageEvent { at, queue, kind } = event;
-        if let EventKind::Published {
-            topic,
-            subscriptions,
-            is_taken,
-            ..
-        } = kind
-        {
-            life.push(published(*at, topic, *subscriptions, *is_taken));
-        }
-        if let EventKind::PublishedAgain(_) = kind {
-            life.push(published_again(*at));
-        }
         let Some(queue) = queue.as_deref() else {
+            life.extend(of_topic(*at, kind));
             continue;
         };
         // A receive is recorded a moment after its timeout has begun, so the next delivery may seem to come too early.
@@ -79,6 +70,11 @@ pub(super) fn timeline_of(
                 arrived(*at, queue, *original, *is_dead_letter)
             }),
             EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why, names)),
+            EventKind::Attempted { .. }
+            | EventKind::DeadLettered { .. }
+            | EventKind::Dropped { .. } => {
+                life.extend(endpoint_timeline::described(id, (*at, queue, kind), names));
+            }
             EventKind::Published { .. } | EventKind::PublishedAgain(_) => {}
             EventKind::Sent(_) => {
                 was_sent = true;
@@ -130,6 +126,20 @@ pub(super) fn timeline_of(
     life
 }
 
+/// An event that concerns no queue.
+fn of_topic(at: Millis, kind: &EventKind) -> Option<TimelineEvent> {
+    match kind {
+        EventKind::Published {
+            topic,
+            subscriptions,
+            is_taken,
+            ..
+        } => Some(published(at, topic, *subscriptions, *is_taken)),
+        EventKind::PublishedAgain(_) => Some(published_again(at)),
+        _ => None,
+    }
+}
+
 fn moved_event(at: Millis, queue: &QueueKey, id: MessageId, moved: &Moved) -> TimelineEvent {
     let (from, to) = (&moved.from.name, &moved.to.name);
     if moved.message == moved.now {
@@ -175,9 +185,15 @@ fn published_again(at: Millis) -> TimelineEvent {
 fn not_copied(at: Millis, queue: &QueueKey, why: &Miss, names: &SubscriberNames) -> TimelineEvent {
     let event = match why {
         Miss::Duplicate => "duplicate",
-        Miss::Filtered(_) | Miss::Rejected(_) => "not_copied",
+        Miss::Filtered(_) | Miss::Rejected(_) | Miss::NotConfirmed | Miss::Email => "not_copied",
     };
-    event_at(at, event, queue, not_delivered(&names.of(queue), why))
+    let subscriber = names.of(queue);
+    let says = not_delivered(&subscriber.name, why);
+    TimelineEvent {
+        subscriber: Some(subscriber),
+        outcome: Some(CopyOutcome::NotCopied),
+        ..event_at(at, event, queue, says)
+    }
 }
 
 /// Explains why a subscriber has not received a published message.
@@ -187,6 +203,8 @@ pub(super) fn not_delivered(subscriber: &str, why: &Miss) -> String {
         Miss::Filtered(None) => "its filter rejected it".to_owned(),
         Miss::Rejected(why) => format!("the queue {why}"),
         Miss::Duplicate => "the queue dropped it as a duplicate".to_owned(),
+        Miss::NotConfirmed => Omission::NotConfirmed.to_string(),
+        Miss::Email => Omission::Email.to_string(),
     };
     format!("not delivered to {subscriber}: {why}")
 }
@@ -205,6 +223,7 @@ fn arrived(
     };
     let says = format!("sent to {} by a topic, as {what}", queue.name);
     TimelineEvent {
+        is_dead_letter,
         other_id: Some(original.to_string()),
         ..event_at(at, "sent", queue, says)
     }
@@ -217,9 +236,14 @@ fn copied(
     is_dead_letter: bool,
     names: &SubscriberNames,
 ) -> TimelineEvent {
+    let subscriber = names.of(queue);
     if queue.is_outbox() {
-        let says = format!("queued for {}", names.of(queue));
-        return event_at(at, "queued", queue, says);
+        let says = format!("queued for {}", subscriber.name);
+        return TimelineEvent {
+            subscriber: Some(subscriber),
+            outcome: Some(CopyOutcome::Waiting),
+            ..event_at(at, "queued", queue, says)
+        };
     }
     let says = if is_dead_letter {
         format!("moved to {} as a dead letter, with its own id", queue.name)
@@ -229,6 +253,9 @@ fn copied(
     TimelineEvent {
         is_dead_letter,
         other_id: Some(copy.to_string()),
+        // A dead-letter queue is no subscriber. The rejection by the subscriber has an event of its own.
+        subscriber: (!is_dead_letter).then_some(subscriber),
+        outcome: (!is_dead_letter).then_some(CopyOutcome::Delivered),
         ..event_at(at, "copied", queue, says)
     }
 }

@@ -10,10 +10,10 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::{Value, json};
 use zonemq_admin::messages::{EntryPosition, ShownMessage, TimelineEvent};
+use zonemq_admin::story::NodeEvents;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
-use zonemq_queue::time::Millis;
 use zonemq_raft::{Destination, EntryKind, Group, MAX_RECENT_ENTRIES};
 use zonemq_world::World;
 
@@ -29,6 +29,8 @@ use crate::leader::service::LeaderService;
 /// The maximum number of log entries of one group that are examined for a published message. It can be in several, because
 /// delivery between groups may repeat, and queues refer only to the first.
 const MAX_DELIVERIES: usize = 8;
+/// The number of messages of an outbox that a search copies at once.
+const SEARCH_STEP: usize = 1_000;
 
 /// The state of a message on one node. Tools read it, so its format must stay stable.
 #[derive(Debug, Serialize)]
@@ -52,10 +54,8 @@ pub(super) struct Trace {
     /// The log entry that contains the message. Known while a queue holds the message, or while the entry is among
     /// the last of the log.
     entry: Option<EntryPosition>,
-    /// The events of the message while this node was the leader.
-    life: Vec<TimelineEvent>,
-    /// The time from which events are known. Earlier ones are missing in `life`.
-    life_since_millis: u64,
+    #[serde(flatten)]
+    events: NodeEvents,
     /// The current time on the clock of the events. Unlike the queue time in `now_millis`, no test advances it.
     life_now_millis: u64,
 }
@@ -153,9 +153,8 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
             (holders, waiting.collect::<Vec<_>>())
         };
         let (holders, waiting) = node.world.compute(search).await.unwrap_or_default();
-        found
-            .copies
-            .extend(holders.into_values().flatten().map(|queue| queue.name));
+        let queues = holders.into_values().flatten().filter(|it| !it.is_outbox());
+        found.copies.extend(queues.map(|queue| queue.name));
         for (content, to) in waiting {
             index.get_or_insert(content.index);
             found.on_its_way_to.push(to);
@@ -190,9 +189,9 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     let (service, index) = entry.unzip();
     let service = service.unwrap_or_else(|| node.groups.of_cluster().clone());
     let group = &service.group;
+    let events = events_in_all_groups(node, id, found.is_some()).await;
     let stamp = group.time().now();
     let now = group.read(|state| state.queue_time(stamp));
-    let (life, life_since) = timeline_in_all_groups(node, id, found.is_some());
     let durable_index = group.durable_index();
     let status = group.status();
     Trace {
@@ -214,22 +213,37 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
         group: group.id().0,
         queue: found.as_ref().map(|(_, queue, _)| queue.name.clone()),
         message: found.map(|(_, _, message)| shown_at(now, &message)),
-        life,
-        life_since_millis: life_since.0,
+        events,
         life_now_millis: stamp.0,
     }
 }
 
 /// The events of a message that this node has recorded as the leader of any group, and the time since when they are known.
 /// They include the calls of functions that were reported to this node.
-fn timeline_in_all_groups(
+async fn events_in_all_groups(
     node: &InspectionContext,
     id: MessageId,
     is_held: bool,
-) -> (Vec<TimelineEvent>, Millis) {
+) -> NodeEvents {
+    let replicas = node.groups.with_queues();
+    // The states are read before the events. So if a message has left an outbox, the event that says why is found.
+    let states: Vec<_> = replicas
+        .iter()
+        .map(|it| it.group.read(Clone::clone))
+        .collect();
+    let search = move || {
+        let names = SubscriberNames::in_all(&states);
+        let waits_in = |outbox: &&_| !is_held && states.iter().any(|it| has_copy(it, outbox, id));
+        let waits_for = names
+            .outboxes()
+            .filter(waits_in)
+            .map(|it| names.of(it))
+            .collect();
+        (names, waits_for)
+    };
+    let (names, waits_for) = node.world.compute(search).await.unwrap_or_default();
     let (mut life, mut since) = (Vec::new(), node.started);
-    let names = SubscriberNames::on(node);
-    for replica in node.groups.with_queues() {
+    for replica in replicas {
         let (group, message_counters) = (&replica.group, &replica.message_counters);
         let history = message_counters.events.of(id);
 
@@ -238,7 +252,29 @@ fn timeline_in_all_groups(
         since = since.max(history.since.unwrap_or(since));
     }
     life.extend(node.functions.timeline_of(id));
-    (TimelineEvent::merged(life, None), since)
+    NodeEvents {
+        life: TimelineEvent::merged(life, None),
+        life_since_millis: Some(since.0),
+        waits_for,
+    }
+}
+
+/// Whether an outbox holds a copy of the published message with this id.
+fn has_copy(state: &zonemq_queue::state::State, outbox: &QueueKey, id: MessageId) -> bool {
+    let mut after = None;
+    while let Some(step) = state.peek(outbox, after, SEARCH_STEP)
+        && let Some(last) = step.last()
+    {
+        if step
+            .iter()
+            .flat_map(|it| &it.notification)
+            .any(|it| it.id == id)
+        {
+            return true;
+        }
+        after = Some(last.key);
+    }
+    false
 }
 
 /// `GET /admin/messages/{id}/body`: the whole body, as a file.

@@ -93,9 +93,9 @@ pub(super) async fn overview_of(
 ) -> Overview {
     let log = match entries {
         0 => None,
-        entries if has_queues => Some(log_of(node, node.groups.cluster(), entries).await),
+        entries if has_queues => Some(log_of(node, node.groups.of_cluster(), entries).await),
         entries => Some(
-            log_of(node, node.groups.cluster(), entries)
+            log_of(node, node.groups.of_cluster(), entries)
                 .await
                 .shortened(),
         ),

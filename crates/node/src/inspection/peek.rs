@@ -9,11 +9,10 @@ use axum::http::Uri;
 use serde_json::{Value, json};
 use zonemq_admin::messages::{Peeked, Tally};
 use zonemq_queue::ids::{MessageKey, QueueKey};
-use zonemq_queue::message::{AttributeContent, Content};
-use zonemq_queue::state::inspect::InspectedMessage;
 use zonemq_world::World;
 
 use super::context::InspectionContext;
+use super::message_search::Search;
 use super::shown_message::with_content;
 use super::{channel_messages, message_groups};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered};
@@ -35,26 +34,6 @@ const MAX_SEARCHED: usize = 10_000;
 /// A search also stops after it has read this many bytes of one partition.
 const SEARCHED_BYTES: usize = 64 << 20;
 const NOT_INCLUDED: &str = "not included: the response has reached its size limit";
-
-/// A search text in lower case. A message matches if its id, message group, body or attributes contain it in any case.
-struct Search(String);
-
-impl Search {
-    fn matches(&self, message: &InspectedMessage, content: Option<&Content>) -> bool {
-        let has = |text: &str| text.to_lowercase().contains(&self.0);
-        let is_named =
-            has(&message.id.to_string()) || message.message_group.as_deref().is_some_and(has);
-        is_named
-            || content.is_some_and(|content| {
-                let mut attributes = content.attributes.iter();
-                has(&String::from_utf8_lossy(&content.body))
-                    || attributes.any(|(name, attribute)| match &attribute.value {
-                        AttributeContent::Text(text) => has(name) || has(text),
-                        AttributeContent::Binary(_) => has(name),
-                    })
-            })
-    }
-}
 
 /// `GET /admin/queues/{name}/messages?limit=N`. Add `&region=REGION&account=ACCOUNT` if there are several queues of this
 /// name, `&search=TEXT` to search, `&after=N` to continue, and `&envelope` for the SNS envelopes. Without `search` and
@@ -168,7 +147,7 @@ pub(crate) async fn peek_in(
         return None;
     }
     let (group, limit, mut last) = (&replica.group, query.limit, query.after);
-    let search = query.search.clone().map(Search);
+    let search = query.search.clone().map(Search::new);
     let applied_index = group.status().applied_index;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));

@@ -6,11 +6,13 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
 use serde::Serialize;
-use zonemq_raft::{EntrySummary, Group, GroupId, MAX_RECENT_ENTRIES};
+use zonemq_raft::{EntrySummary, GroupId, MAX_RECENT_ENTRIES};
 
 use super::context::InspectionContext;
 use crate::http::refusal::Refusal;
 use crate::http::url_query::number_in;
+use crate::leader::service::LeaderService;
+use crate::statistics::terms::LedTerm;
 
 const DEFAULT_ENTRIES: u64 = 20;
 
@@ -25,6 +27,8 @@ pub(super) struct Log {
     leader: Option<u64>,
     /// Whether the leader has recently heard from a majority. `None` on other nodes.
     hears_majority: Option<bool>,
+    /// The latest terms whose leaders this node has heard of since its start, oldest first.
+    terms: Vec<LedTerm>,
     last_log_index: u64,
     durable_index: u64,
     committed_index: u64,
@@ -76,10 +80,11 @@ pub(super) async fn log_of_group(
     entries: u64,
 ) -> Option<Log> {
     let replica = node.groups.get(GroupId(group))?.local_service()?;
-    Some(log_of(node, &replica.group, entries.min(MAX_RECENT_ENTRIES)).await)
+    Some(log_of(node, &replica, entries.min(MAX_RECENT_ENTRIES)).await)
 }
 
-pub(super) async fn log_of(node: &InspectionContext, group: &Group, entries: u64) -> Log {
+pub(super) async fn log_of(node: &InspectionContext, replica: &LeaderService, entries: u64) -> Log {
+    let group = &replica.group;
     let (entries, problem) = match group.last_entries(entries).await {
         Ok(entries) => (entries, None),
         Err(error) => (Vec::new(), Some(error.to_string())),
@@ -99,6 +104,7 @@ pub(super) async fn log_of(node: &InspectionContext, group: &Group, entries: u64
         term: status.term,
         leader: status.leader,
         hears_majority: status.hears_majority,
+        terms: replica.terms.latest(),
         last_log_index: status.last_log_index,
         durable_index,
         committed_index: status.committed_index,

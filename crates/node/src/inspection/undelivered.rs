@@ -52,7 +52,7 @@ impl Sums {
                 if original == id =>
             {
                 let sum = self.topics.entry(topic.clone()).or_default();
-                let name = names.of(queue);
+                let name = names.of(queue).name;
                 let says = not_delivered(&name, why);
                 if !is_taken && sum.why_untaken.len() < MAX_LISTED {
                     sum.why_untaken.push(says.clone());
@@ -79,8 +79,13 @@ impl Sums {
 
 /// `GET /admin/undelivered`: the topics with messages that some subscriber has not received.
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
-    let (replicas, names) = (node.groups.with_queues(), SubscriberNames::on(&node));
+    let replicas = node.groups.with_queues();
+    let states: Vec<_> = replicas
+        .iter()
+        .map(|it| it.group.read(Clone::clone))
+        .collect();
     let sum_up = move || {
+        let names = SubscriberNames::in_all(&states);
         let mut sums = Sums::default();
         for replica in replicas {
             replica

@@ -3,16 +3,20 @@
 //! The state machine cannot read an encrypted body, and evaluates no access policy. So it obeys the leader's
 //! [`Decisions`](zonemq_queue::command::Decisions), which are logged with the request.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply, Request};
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::topics::command::TopicError;
+use zonemq_queue::topics::report::DeliveryReport;
 use zonemq_raft::ProposeError;
 
 use super::service::LeaderService;
 use crate::policies::authorizer::deliveries::Delivery;
+use crate::statistics::message_events::Miss;
 
 /// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
 /// They will be slow too, and the publish could time out although it is stored.
@@ -47,6 +51,35 @@ impl LeaderService {
         Ok(match reply {
             Ok(Outcome::Sending(sending)) if began.elapsed() > SLOW_PUBLISH => Ok(sending.outcome),
             reply => self.after_arrival(reply).await,
+        })
+    }
+
+    /// The outboxes of the subscriptions that a publish has passed over, because they are not confirmed.
+    pub(super) fn pending_subscriptions(
+        &self,
+        report: &DeliveryReport,
+    ) -> Vec<(Arc<QueueKey>, Miss)> {
+        let Some(publish) = &report.published else {
+            return Vec::new();
+        };
+        self.group.read(|state| {
+            let (topics, topic) = (state.topics(), &*report.topic);
+            if topics.subscriptions_to(topic).count() == publish.subscriptions {
+                return Vec::new();
+            }
+            let all = topics.subscriptions_to(topic);
+            all.filter(|(_, it)| it.queue.is_outbox())
+                .filter_map(|(id, _)| topics.subscriber(topic, id))
+                .filter(|it| !it.is_confirmed())
+                .map(|it| {
+                    let why = if it.is_email() {
+                        Miss::Email
+                    } else {
+                        Miss::NotConfirmed
+                    };
+                    (Arc::clone(&it.subscription.queue), why)
+                })
+                .collect()
         })
     }
 

@@ -38,6 +38,7 @@ impl LeaderService {
             lacks_disk_space: Arc::default(),
             message_counters: MessageCounters::default(),
             topic_counts: Arc::default(),
+            terms: Arc::default(),
             queue_history: QueueHistory::default(),
             contracts: self.contracts.for_another_group(),
             filters: self.filters.for_another_group(),

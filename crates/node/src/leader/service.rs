@@ -38,6 +38,7 @@ use crate::space::slowdown::Slowdown;
 use crate::statistics::message_counts::{CountedRequest, MessageCounters};
 use crate::statistics::partition_readings::PartitionReadings;
 use crate::statistics::queue_history::QueueHistory;
+use crate::statistics::terms::Terms;
 use crate::statistics::topic_counts::TopicCounts;
 
 /// Serves requests for one Raft group while this node leads.
@@ -62,6 +63,7 @@ pub(crate) struct LeaderService {
     pub(crate) message_counters: MessageCounters,
     pub(crate) queue_history: QueueHistory,
     pub(crate) topic_counts: Arc<TopicCounts>,
+    pub(crate) terms: Arc<Terms>,
     /// Logs hints about clients' mistakes. Shared by all groups of the node.
     pub(crate) mistakes: Arc<Mistakes>,
     pub(crate) partition_readings: PartitionReadings,
@@ -283,7 +285,8 @@ impl LeaderService {
             }
             if entry.is_proposed_here {
                 let now = self.group.time().now();
-                self.message_counters.count_applied(events, now);
+                let pending = |report: &_| self.pending_subscriptions(report);
+                self.message_counters.count_applied(events, now, pending);
                 self.topic_counts.count(events, now, &self.mistakes);
             }
         };

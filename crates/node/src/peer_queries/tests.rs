@@ -96,7 +96,7 @@ fn add_answer_of_groups(to: &mut Samples<Json>, query: &GroupQuery) {
         GroupQuery::DeadLetterSources => answer!(to, dead_letter_sources::links_in(_)),
         GroupQuery::Preview(..) => answer!(to, preview::preview_in(_, _, _, _).await),
         GroupQuery::Omissions(_) => answer!(to, topics::omissions_in(_, _).await),
-        GroupQuery::Contents => answer!(to, contents_in(_)),
+        GroupQuery::Contents => answer!(to, contents_in(_, _)),
         GroupQuery::Report(_) => answer!(to, QueueReport::detailed(_, _).await),
         GroupQuery::Partitions => answer!(to, readings::read_in(_)),
         GroupQuery::SpreadQueues => answer!(to, repair::known_in(_, _).await),

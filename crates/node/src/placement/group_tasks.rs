@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinSet;
+use zonemq_queue::time::Millis;
 use zonemq_raft::EntryEvents;
+use zonemq_world::{AnyWorld, Clock, World};
 
 use crate::cluster_query::history_exchange;
 use crate::leader::service::LeaderService;
@@ -19,6 +21,7 @@ pub(crate) const WAITING_EVENTS: usize = 1024;
 
 /// Spawns the tasks of one replica into `tasks`. `events` delivers the events of the entries that the replica applies.
 pub(crate) fn start(
+    world: &AnyWorld,
     router: &Router,
     service: &Arc<LeaderService>,
     events: mpsc::Receiver<EntryEvents>,
@@ -26,6 +29,7 @@ pub(crate) fn start(
 ) {
     let me = router.me;
     tasks.spawn(service.clone().wake_receivers(me, events));
+    tasks.spawn(note_terms(me, world.clone(), service.clone()));
     service.begin_history();
     let has_led = Arc::new(Notify::new());
     tasks.spawn(queue_readings::keep_history(
@@ -42,4 +46,16 @@ pub(crate) fn start(
     tasks.spawn(expirations::run(me, ticks, service.clone()));
     tasks.spawn(channel_delivery::run(router.clone(), service.clone()));
     tasks.spawn(busy_queues::run(router.clone(), service.clone()));
+}
+
+/// Notes who leads each term, until the group ends.
+async fn note_terms(me: u64, world: AnyWorld, service: Arc<LeaderService>) {
+    let mut leadership = service.group.leadership();
+    loop {
+        let known = *leadership.borrow_and_update();
+        (service.terms).note(me, known, Millis(world.clock().now_millis()));
+        if leadership.changed().await.is_err() {
+            return;
+        }
+    }
 }

@@ -115,7 +115,7 @@ impl ReplicaSupervisor {
             .for_queue_group(group.clone(), route.session.clone());
         let service = Arc::new(service);
         let mut running = JoinSet::new();
-        group_tasks::start(&node.router, &service, applied, &mut running);
+        group_tasks::start(&node.world, &node.router, &service, applied, &mut running);
         running.spawn(moves::run(node.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
         running.spawn(full_nodes::run(node.router.clone(), service.clone()));

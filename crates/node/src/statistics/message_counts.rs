@@ -14,8 +14,9 @@ use zonemq_queue::command::{Command, Event, Outcome, Reply};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_queue::message::{ReceivedMessage, SentMessage};
 use zonemq_queue::time::{Millis, Seconds};
+use zonemq_queue::topics::report::DeliveryReport;
 
-use super::message_events::{EventKind, MessageEvents};
+use super::message_events::{EventKind, MessageEvents, Miss};
 
 /// The maximum number of queues with their own counters, of about 300 bytes each. Further queues are counted only in the
 /// total, until others are deleted.
@@ -175,8 +176,13 @@ impl MessageCounters {
     }
 
     /// Counts the copies from topics and the dropped duplicates among the events of a log entry, and records publishes,
-    /// copies and moves in the history of messages.
-    pub(crate) fn count_applied(&self, events: &[Event], now: Millis) {
+    /// copies and moves in the history of messages. `pending` finds the subscriptions that a report leaves out.
+    pub(crate) fn count_applied(
+        &self,
+        events: &[Event],
+        now: Millis,
+        pending: impl Fn(&DeliveryReport) -> Vec<(Arc<QueueKey>, Miss)>,
+    ) {
         for event in events {
             match event {
                 Event::Published {
@@ -201,7 +207,7 @@ impl MessageCounters {
                     }
                 }
                 Event::PublishedAgain { original } => self.events.record_duplicate(now, *original),
-                Event::FannedOut(report) => self.events.record_report(now, report),
+                Event::FannedOut(report) => self.events.record_report(now, report, pending(report)),
                 Event::Deduplicated { queue } => {
                     if let Some(counters) = self.counters(queue) {
                         counters.duplicates.fetch_add(1, Ordering::Relaxed);
@@ -411,7 +417,7 @@ mod tests {
             is_dead_letter: false,
         };
         let events = [&queue_key("a"), &outbox, &queue_key("b"), &queue_key("a")].map(published);
-        message_counters.count_applied(&events, Millis(1));
+        message_counters.count_applied(&events, Millis(1), |_| Vec::new());
         let sent = |queue: &QueueKey| message_counters.counts(queue).sent;
         assert_eq!(
             [&queue_key("a"), &queue_key("b"), &outbox].map(sent),

@@ -6,13 +6,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use axum::http::StatusCode;
 use parking_lot::Mutex;
 use zonemq_queue::command::Moved;
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey, TopicKey};
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::report::{CopyResult, DeliveryReport, Rejection};
 
-use super::filter_reasons::FilterReasons;
+use super::endpoint_events::{AttemptEnd, GiveUpCause};
+use super::reasons::Reasons;
 
 /// The age after which an event is dropped, even if the buffer has room.
 const RETENTION_MILLIS: u64 = 3_600_000;
@@ -34,7 +36,7 @@ struct Buffer {
     dropped: usize,
     /// The time of the last dropped event.
     since: Option<Millis>,
-    reasons: FilterReasons,
+    reasons: Reasons,
 }
 
 /// Something that happened to a message.
@@ -75,6 +77,30 @@ pub(crate) enum EventKind {
         /// Whether the copy is in the dead-letter queue of its subscription.
         is_dead_letter: bool,
     },
+    /// A request that has offered a published message to the endpoint of an outbox has ended.
+    Attempted {
+        original: MessageId,
+        /// The receive count of the copy in the outbox.
+        number: u32,
+        status: Option<StatusCode>,
+        /// Why there is no status. Under load, the explanation may be missing.
+        failure: Option<Arc<str>>,
+        end: AttemptEnd,
+    },
+    /// A message that an endpoint will not get was sent to the dead-letter queue of its subscription, with a new id.
+    DeadLettered {
+        original: MessageId,
+        letter: MessageId,
+        to: Arc<QueueKey>,
+        cause: GiveUpCause,
+    },
+    /// A message that an endpoint will not get was dropped.
+    Dropped {
+        original: MessageId,
+        cause: GiveUpCause,
+        /// Whether the subscription has a dead-letter queue, which has rejected the message.
+        is_rejected: bool,
+    },
     Received {
         message: MessageId,
         key: MessageKey,
@@ -101,6 +127,10 @@ pub(crate) enum Miss {
     Rejected(Rejection),
     /// The FIFO queue has dropped the copy as a duplicate.
     Duplicate,
+    /// The endpoint has not confirmed its subscription.
+    NotConfirmed,
+    /// The endpoint is an e-mail address.
+    Email,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -126,6 +156,11 @@ impl MessageEvents {
         }
     }
 
+    /// The shared text for an event. Under load there may be none.
+    pub(crate) fn explanation(&self, at: Millis, why: &str) -> Option<Arc<str>> {
+        self.0.lock().reasons.explain(at, &why)
+    }
+
     /// Records that a FIFO topic has dropped a duplicate of a message.
     pub(crate) fn record_duplicate(&self, at: Millis, original: MessageId) {
         let mut buffer = self.0.lock();
@@ -134,8 +169,14 @@ impl MessageEvents {
         buffer.push(MessageEvent { at, queue, kind }, most);
     }
 
-    /// Records a publish, and the subscribers that get no copy of it.
-    pub(crate) fn record_report(&self, at: Millis, report: &DeliveryReport) {
+    /// Records a publish, and the subscribers that get no copy of it. A report leaves out the subscriptions that are
+    /// `pending`, which are given by their outboxes.
+    pub(crate) fn record_report(
+        &self,
+        at: Millis,
+        report: &DeliveryReport,
+        pending: Vec<(Arc<QueueKey>, Miss)>,
+    ) {
         let (message, results) = (report.message, report.results.iter().map(|(_, it)| it));
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
@@ -153,6 +194,11 @@ impl MessageEvents {
                 is_taken: results.filter(is_lost).count() < publish.subscriptions,
             };
             let queue = None;
+            buffer.push(MessageEvent { at, queue, kind }, most);
+        }
+        for (queue, why) in pending {
+            let (original, queue) = (message, Some(queue));
+            let kind = EventKind::NotCopied { original, why };
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
         for (id, result) in &report.results {
@@ -251,8 +297,19 @@ impl MessageEvent {
             | EventKind::NotCopied {
                 original: message, ..
             }
+            | EventKind::Attempted {
+                original: message, ..
+            }
+            | EventKind::Dropped {
+                original: message, ..
+            }
             | EventKind::Received { message, .. } => *message == id,
-            EventKind::Copied { original, copy, .. } => *original == id || *copy == id,
+            EventKind::Copied { original, copy, .. }
+            | EventKind::DeadLettered {
+                original,
+                letter: copy,
+                ..
+            } => *original == id || *copy == id,
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
             EventKind::Hidden { key, .. } | EventKind::Deleted(key) => location
                 .is_some_and(|(queue, known)| known == key && Some(queue) == self.queue.as_ref()),

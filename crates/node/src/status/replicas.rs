@@ -12,6 +12,7 @@ use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, GroupMembers};
 
 use super::context::StatusContext;
+use crate::config::NodeConfig;
 use crate::leader::service::LeaderService;
 use crate::routing::route::{Absence, Route};
 
@@ -42,7 +43,7 @@ impl QueueNames {
 pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> {
     let describe = |route: &Route| {
         if let Some(service) = route.local_service() {
-            return Some(running(node.config.id, &service, names));
+            return Some(running(&node.config, &service, names));
         }
         let (copy, index) = match *route.absence.borrow() {
             Absence::NeverHeld => return None,
@@ -63,7 +64,24 @@ pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> 
         .collect()
 }
 
-pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
+/// The name of a queue, with its region and its account unless they are the node's defaults. Other queues may have that name.
+fn distinct_name(queue: &QueueKey, config: &NodeConfig) -> String {
+    let parts = [
+        (&queue.region, &config.region),
+        (&queue.account, &config.account),
+    ];
+    let others: Vec<&str> = parts
+        .iter()
+        .filter(|(own, usual)| own != usual)
+        .map(|(own, _)| own.as_str())
+        .collect();
+    if others.is_empty() {
+        return queue.name.clone();
+    }
+    format!("{} ({})", queue.name, others.join(", "))
+}
+
+fn contents(state: &State, config: &NodeConfig, names: QueueNames) -> Contents {
     let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
     let whole = queues().filter(|queue| state.spread_of(queue).is_none());
     let partitions = || {
@@ -71,10 +89,10 @@ pub(crate) fn contents(state: &State, names: QueueNames) -> Contents {
             .spread_queues()
             .filter(|(queue, _)| state.visibility_timeout(queue).is_some())
     };
-    let marked = |queue: &QueueKey| format!("{}{}", queue.name, Contents::PARTITION_MARK);
+    let marked = |queue: &QueueKey| distinct_name(queue, config) + Contents::PARTITION_MARK;
     // Spread queues come last, since they are in every group, and must not push out the queues that are only in this one.
     let all = whole
-        .map(|queue| queue.name.clone())
+        .map(|queue| distinct_name(queue, config))
         .chain(partitions().map(|(queue, _)| marked(queue)));
     Contents {
         messages: state.messages(),
@@ -134,8 +152,8 @@ fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges
     }
 }
 
-fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
-    let (group, status) = (&service.group, service.group.status());
+fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> Replica {
+    let (me, group, status) = (config.id, &service.group, service.group.status());
     let last_log = group.last_log_position();
     let leader = match (status.hears_majority, status.hears_leader) {
         (Some(true), _) => Some(me),
@@ -167,7 +185,7 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
         waits_for_cluster: service.waits_for_cluster(),
         // Counting takes long with many queues, and matters only for a group that does not serve.
         contents: (leader.is_none() && has_applied_its_log)
-            .then(|| group.read(|state| contents(state, names))),
+            .then(|| group.read(|state| contents(state, config, names))),
         pending_changes: if speaks_for_group {
             pending_changes(service, names)
         } else {
@@ -178,7 +196,10 @@ fn running(me: u64, service: &LeaderService, names: QueueNames) -> Replica {
 
 /// A summary of the queues and messages in each of these replicas, by group number. Replicas that have just started are
 /// left out.
-pub(crate) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents)> {
+pub(crate) fn contents_in(
+    replicas: &[Arc<LeaderService>],
+    config: &NodeConfig,
+) -> Vec<(u32, Contents)> {
     let known = replicas
         .iter()
         .filter(|it| it.group.status().knows_committed);
@@ -187,7 +208,7 @@ pub(crate) fn contents_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, Contents
         .map(|it| {
             (
                 it.group.id().0,
-                contents(&it.group.read(Clone::clone), QueueNames::Shown),
+                contents(&it.group.read(Clone::clone), config, QueueNames::Shown),
             )
         })
         .collect()

@@ -2,18 +2,19 @@
 //! them, and deletes the delivered ones. Messages are delivered concurrently. If the leader changes, a message in transit
 //! may be delivered again.
 
+mod attempts;
 mod links;
 mod undeliverable;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{Request, StatusCode};
+use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 use zonemq_queue::command::{Command, Notified, Outcome};
 use zonemq_queue::ids::{MessageId, QueueKey, SubscriptionId, TopicKey};
 use zonemq_queue::state::State;
@@ -27,16 +28,16 @@ use zonemq_sns::{DeliveryPolicy, without_password};
 use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
 
-use super::concurrency_limit::Load;
+use self::attempts::Refusal;
 use super::context::WebhookContext;
-use super::failures::{Failures, Moment};
+use super::failures::Failures;
 use super::given_up::GivenUp;
 use super::hosts::{Host, Permit};
-use super::server_address::{AddressError, Server};
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Mistake;
 use crate::routing::router::Unavailable;
+use crate::statistics::message_events::EventKind;
 
 /// How long an endpoint may take to respond, as in SNS.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -70,39 +71,6 @@ struct DeliverySettings {
     subscriber: Subscriber,
     server: Arc<HttpEndpoint>,
     policy: DeliveryPolicy,
-}
-
-/// Why a message was not delivered.
-struct Refusal {
-    why: String,
-    kind: RefusalKind,
-    /// Whether the server has responded.
-    is_response: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum RefusalKind {
-    /// The server is overloaded or does not respond. The message may be retried, and the concurrency limit may fall.
-    Overloaded,
-    /// A temporary failure. The message is retried if the delivery policy allows it, and it is not overdue (see
-    /// `failures.rs`).
-    Temporary,
-    /// The server rejects the message permanently.
-    Permanent,
-}
-
-impl RefusalKind {
-    /// Classifies an error response.
-    fn of(status: StatusCode) -> RefusalKind {
-        match status {
-            StatusCode::TOO_MANY_REQUESTS
-            | StatusCode::BAD_GATEWAY
-            | StatusCode::SERVICE_UNAVAILABLE
-            | StatusCode::GATEWAY_TIMEOUT => RefusalKind::Overloaded,
-            _ if status.is_server_error() => RefusalKind::Temporary,
-            _ => RefusalKind::Permanent,
-        }
-    }
 }
 
 impl Worker {
@@ -320,87 +288,6 @@ impl Worker {
         }
     }
 
-    async fn deliver(
-        &self,
-        received: Notified,
-        settings: &DeliverySettings,
-        permit: Permit,
-    ) -> Result<(), Unavailable> {
-        let DeliverySettings {
-            subscriber,
-            server,
-            policy,
-        } = settings;
-        let queue = QueueKey::clone(&subscriber.subscription.queue);
-        let handle = received.message.receipt_handle;
-        if let Some(request) = self.request(&received, settings).await {
-            let body = request.body().clone();
-            let (sent_at, id) = (received.message.sent_at, received.message.id);
-            if self.given_up.lock().contains(sent_at, id) {
-                drop(permit);
-                return self
-                    .give_up_and_delete(received.message, body, settings)
-                    .await;
-            }
-            let chaos = self
-                .node
-                .config
-                .chaos()
-                .map(|chaos| (chaos, request.clone()));
-            let (begun, began_at) = (Instant::now(), self.now());
-            let refusal = self.post(server, request).await.err();
-            let took = begun.elapsed();
-            if let Some(refusal) = &refusal {
-                let now = self.now();
-                self.failures
-                    .lock()
-                    .failed(began_at, now, refusal.is_response);
-            } else {
-                self.failures.lock().succeeded(self.now());
-                self.count(&CopyResult::Delivered);
-            }
-            if let (None, Some((chaos, again))) = (&refusal, chaos)
-                && chaos.repeats_webhook(&self.topic.name, received.message.id)
-            {
-                // Chaos delivers the message a second time. It counts as delivered whatever the response is.
-                let refusal = Box::pin(self.post(server, again)).await.err();
-                if refusal.is_none_or(|it| it.is_response) {
-                    chaos.webhook_answered_again();
-                }
-            }
-            let is_overloaded = |it: &Refusal| it.kind == RefusalKind::Overloaded;
-            permit.learn(if refusal.as_ref().is_some_and(is_overloaded) {
-                Load::Overloaded
-            } else {
-                Load::Answered(took)
-            });
-            // Release the permit now, so that the next message need not wait for the delete.
-            drop(permit);
-            if let Some(Refusal { why, kind, .. }) = refusal {
-                self.log_failure(server, "did not take a message", &why);
-                self.last_refusal.lock().clone_from(&why);
-                self.service
-                    .topic_counts
-                    .note_failed_call(&self.topic, self.subscription, why);
-                let tries = received.message.receive_count;
-                let is_overdue = self.overdue_until(policy) >= Some(received.message.sent_at);
-                let delay = policy.delay_after(tries).filter(|_| !is_overdue);
-                if let Some(delay) = delay.filter(|_| kind != RefusalKind::Permanent) {
-                    let seconds = u32::try_from(delay.as_secs()).unwrap_or(u32::MAX);
-                    let changes = vec![(handle, Seconds(seconds))];
-                    let command = Command::ChangeMessageVisibilities { queue, changes };
-                    return self.execute(command).await.map(drop);
-                }
-                return self
-                    .give_up_and_delete(received.message, body, settings)
-                    .await;
-            }
-        }
-        let handles = vec![handle];
-        let delete = Command::DeleteMessages { queue, handles };
-        self.execute(delete).await.map(drop)
-    }
-
     /// The request that delivers a message, unless the message is not for this endpoint.
     async fn request(
         &self,
@@ -426,6 +313,18 @@ impl Worker {
         )
     }
 
+    /// Adds an event to the history of a published message.
+    fn record(&self, settings: &DeliverySettings, event: EventKind) {
+        let (now, outbox) = (
+            self.service.group.time().now(),
+            &settings.subscriber.subscription.queue,
+        );
+        self.service
+            .message_counters
+            .events
+            .record(now, outbox, [event]);
+    }
+
     fn count(&self, result: &CopyResult) {
         let (topic, id, now) = (
             &self.topic,
@@ -444,43 +343,6 @@ impl Worker {
         }
     }
 
-    fn now(&self) -> Moment {
-        Moment {
-            stamp: self.service.group.time().now(),
-            advanced_millis: self.service.group.read(State::advanced_millis),
-        }
-    }
-
-    async fn post(&self, server: &HttpEndpoint, request: Request<Bytes>) -> Result<(), Refusal> {
-        let refused = |kind| {
-            move |why| Refusal {
-                why,
-                kind,
-                is_response: false,
-            }
-        };
-        let found = Server::find(&self.node, &server.url).await;
-        if let Err(error @ AddressError::NotAllowed { .. }) = &found {
-            let mistake = Mistake::NotCalled(self.topic.clone(), error.to_string());
-            self.service.mistakes.note(mistake);
-        }
-        let found = found.map_err(|error| refused(RefusalKind::Temporary)(error.to_string()))?;
-        let WebhookContext { world, config, .. } = self.node.as_ref();
-        let answered = self.host.post(world, &config.webhooks_ca, found, request);
-        let answered = timeout(RESPONSE_TIMEOUT, answered).await;
-        let answered = answered.map_err(|_| "it does not answer".to_owned());
-        let status = answered.flatten();
-        let status = status.map_err(refused(RefusalKind::Overloaded))?;
-        if status.is_success() {
-            return Ok(());
-        }
-        Err(Refusal {
-            why: format!("it answers {status}"),
-            kind: RefusalKind::of(status),
-            is_response: true,
-        })
-    }
-
     fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
         let (url, topic) = (without_password(server.address()), &self.topic.name);
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
@@ -488,4 +350,10 @@ impl Worker {
             tracing::warn!("{sentence}");
         }
     }
+}
+
+/// The id that the publisher of a message was given.
+fn published_id<C>(received: &Notified<C>) -> MessageId {
+    let published = received.notification.as_ref();
+    published.map_or(received.message.id, |it| it.id)
 }

@@ -9,7 +9,8 @@ use clap::builder::NonEmptyStringValueParser;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
-use zonemq_admin::messages::{EntryPosition, TimelineEvent};
+use zonemq_admin::messages::{CopyOutcome, EntryPosition};
+use zonemq_admin::story::{NodeEvents, Story};
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
@@ -51,9 +52,8 @@ struct Trace {
     copies: Vec<String>,
     #[serde(default)]
     on_its_way_to: Vec<String>,
-    /// What happened to the message while this node led.
-    #[serde(default)]
-    life: Vec<TimelineEvent>,
+    #[serde(flatten)]
+    events: NodeEvents,
     life_now_millis: Option<u64>,
 }
 
@@ -98,7 +98,10 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
     if args.json {
         print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
-        let events = life(&nodes).into_iter().filter(|it| it.event == "copied");
+        let events = story(&nodes)
+            .life
+            .into_iter()
+            .filter(|it| it.event == "copied");
         // At once, since each waits for a node that hangs.
         let asking = events
             .take(MAX_FOLLOWED)
@@ -204,7 +207,7 @@ fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
 }
 
 /// What happened to the message, as all nodes have seen it.
-fn life(nodes: &[NodeTrace]) -> Vec<TimelineEvent> {
+fn story(nodes: &[NodeTrace]) -> Story {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
     let held = traces().find_map(|trace| {
         let message = trace.message.as_ref()?;
@@ -214,14 +217,15 @@ fn life(nodes: &[NodeTrace]) -> Vec<TimelineEvent> {
             .or(trace.queue.as_ref())?;
         Some((message.sent_at_millis, queue.as_str()))
     });
-    TimelineEvent::merged(traces().flat_map(|it| it.life.clone()).collect(), held)
+    let part = |node: &NodeTrace| (node.id, node.trace.as_ref().map(|it| it.events.clone()));
+    Story::of(&Vec::from_iter(nodes.iter().map(part)), held)
 }
 
 /// A table of the events, if any are known.
 fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
     let now = traces.map(|it| it.life_now_millis.unwrap_or(it.now_millis));
-    let (now, events) = (now.max()?, life(nodes));
+    let (now, events) = (now.max()?, story(nodes).life);
     let mut table = table::with_header(["seconds ago", title]);
     for event in &events {
         let ago = Duration::from_millis(now.saturating_sub(event.at_millis));
@@ -271,6 +275,7 @@ fn now(trace: &Trace) -> String {
         (None, _) if !trace.copies.is_empty() => {
             format!("copies are now in {}", trace.copies.join(", "))
         }
+        (None, _) if !trace.events.waits_for.is_empty() => "waits for an endpoint".to_owned(),
         (None, Some(entry)) if entry.applied => "in no queue".to_owned(),
         (None, Some(_)) => "not applied yet".to_owned(),
         (None, None) => "not known".to_owned(),
@@ -282,18 +287,11 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let on_disk = traces.clone().filter_map(|trace| trace.entry.as_ref());
     let on_disk = on_disk.filter(|entry| entry.durable).count();
     let message = (traces.clone()).find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
-    let silent = nodes.len() - traces.clone().count();
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
-    let life = traces.flat_map(|it| &it.life);
-    let has_events = life.clone().next().is_some();
-    let is_for_endpoint = |it: &TimelineEvent| it.says.starts_with("queued for the HTTP endpoint");
-    let for_endpoints = if life.clone().any(is_for_endpoint) {
-        " The console's page of the topic shows what HTTP endpoints have taken."
-    } else {
-        ""
-    };
-    let copied = life.filter(|it| it.event == "copied");
+    let story = story(nodes);
+    let has_events = !story.life.is_empty() || !story.deliveries.is_empty();
+    let copied = story.life.iter().filter(|it| it.event == "copied");
     let subscribers: BTreeSet<&str> = copied.map(|it| it.queue.as_str()).collect();
     let whereabouts = match message {
         Some((message, queue)) => format!(
@@ -306,21 +304,29 @@ fn summary(nodes: &[NodeTrace]) -> String {
             "It waits for another queue group: see `zonemq status`.".to_owned()
         }
         None if !subscribers.is_empty() => format!(
-            "Queues that got a copy: {}.{for_endpoints}",
+            "Queues that got a copy: {}.",
             Vec::from_iter(subscribers).join(", ")
         ),
         None if has_copies => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
-        None if on_disk > 0 || has_events => format!("No queue contains it.{for_endpoints}"),
+        None if on_disk > 0 || has_events => "No queue contains it.".to_owned(),
         None => "No queue contains it, and neither do the last entries of the log.".to_owned(),
     };
-    match silent {
-        0 => whereabouts,
-        _ => format!("{whereabouts} What only a node without an answer has seen is missing."),
-    }
+    let outcomes = [
+        (CopyOutcome::Waiting, "It waits for"),
+        (CopyOutcome::Unknown, "Its outcome is not known for"),
+    ];
+    let open = outcomes.into_iter().filter_map(|(outcome, words)| {
+        let names = story.subscribers_with(outcome);
+        (!names.is_empty()).then(|| format!("{words} {}.", names.join(", ")))
+    });
+    let sentences = [whereabouts].into_iter().chain(open);
+    Vec::from_iter(sentences.chain(story.missing.clone())).join(" ")
 }
 
 #[cfg(test)]
 mod tests {
+    use zonemq_admin::messages::TimelineEvent;
+
     use super::*;
 
     fn trace(durable: bool, message: Option<Message>) -> NodeTrace {
@@ -334,7 +340,7 @@ mod tests {
                 applied_index: 9,
                 queue: message.is_some().then(|| "work".to_owned()),
                 message,
-                life: Vec::new(),
+                events: NodeEvents::default(),
                 life_now_millis: None,
                 copies: Vec::new(),
                 on_its_way_to: Vec::new(),
@@ -373,7 +379,7 @@ mod tests {
             ..TimelineEvent::default()
         };
         if let Some(trace) = &mut first.trace {
-            trace.life.push(event(500, "sent to work"));
+            trace.events.life.push(event(500, "sent to work"));
         }
         let text = render(&[first, trace(false, None), silent], &[]);
         for part in [

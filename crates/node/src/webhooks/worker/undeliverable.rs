@@ -1,34 +1,44 @@
 //! *Gives up* the messages that an endpoint will not get: they go to the dead-letter queue of its subscription, or are
 //! dropped.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 use zonemq_queue::command::{Command, CommandError, Notified, Outcome};
-use zonemq_queue::ids::QueueKey;
-use zonemq_queue::message::{
-    Content, ContentLocation, MessageAttributes, NewMessage, ReceivedMessage,
-};
+use zonemq_queue::ids::{MessageId, QueueKey};
+use zonemq_queue::message::{Content, ContentLocation, MessageAttributes, NewMessage};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 
-use super::{DeliveryPolicy, DeliverySettings, RESPONSE_TIMEOUT, Worker};
+use super::{DeliveryPolicy, DeliverySettings, RESPONSE_TIMEOUT, Worker, published_id};
 use crate::routing::router::Unavailable;
+use crate::statistics::endpoint_events::GiveUpCause;
+use crate::statistics::message_events::EventKind;
 
 /// Overdue messages are given up in steps. A step ends at this many messages, or once their content has `STEP_BYTES`.
 const STEP_MESSAGES: usize = 100;
 const STEP_BYTES: u32 = 1 << 20;
+
 impl Worker {
     /// Gives up a received message, and deletes it. If either fails, the message returns after its visibility timeout.
     pub(super) async fn give_up_and_delete(
         &self,
-        message: ReceivedMessage,
+        received: Notified,
         body: Bytes,
+        cause: GiveUpCause,
         settings: &DeliverySettings,
     ) -> Result<(), Unavailable> {
-        self.given_up.lock().insert(message.sent_at, message.id);
-        if self.give_up(message.content, body, settings).await? {
+        let (original, message) = (published_id(&received), received.message);
+        self.given_up
+            .lock()
+            .insert(message.sent_at, message.id, cause);
+        if self
+            .give_up((original, cause), message.content, body, settings)
+            .await?
+        {
             let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
             let handles = vec![message.receipt_handle];
             self.execute(Command::DeleteMessages { queue, handles })
@@ -94,8 +104,9 @@ impl Worker {
         message: Notified<ContentLocation>,
         settings: &DeliverySettings,
     ) -> Option<bool> {
+        let why = (published_id(&message), GiveUpCause::Overdue);
         if settings.subscriber.dead_letter_queue.is_none() {
-            self.count(&CopyResult::Dropped);
+            self.note_dropped(why, settings);
             return Some(true);
         }
         let read = self
@@ -112,7 +123,7 @@ impl Worker {
             return Some(true);
         };
         let (content, body) = (message.message.content, request.into_body());
-        self.give_up(content, body, settings).await.ok()
+        self.give_up(why, content, body, settings).await.ok()
     }
 
     /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. The message is
@@ -120,12 +131,13 @@ impl Worker {
     /// have got. Returns whether the message can be deleted.
     async fn give_up(
         &self,
+        (original, cause): (MessageId, GiveUpCause),
         content: Content,
         body: Bytes,
         settings: &DeliverySettings,
     ) -> Result<bool, Unavailable> {
         let Some(queue) = &settings.subscriber.dead_letter_queue else {
-            self.count(&CopyResult::Dropped);
+            self.note_dropped((original, cause), settings);
             return Ok(true);
         };
         let command = Command::SendMessages {
@@ -136,31 +148,59 @@ impl Worker {
                 settings.subscriber.subscription.form,
             )],
         };
-        let refused = match self.node.router.execute(command, None).await? {
-            Ok(Outcome::Sent(mut sent)) => sent.pop().and_then(Result::err),
-            Ok(_) => None,
-            Err(error) => Some(error),
+        let sent = match self.node.router.execute(command, None).await? {
+            Ok(Outcome::Sent(mut sent)) => sent.pop().transpose(),
+            other => other.map(|_| None),
         };
-        match refused {
-            None => {
+        match sent {
+            Ok(letter) => {
                 self.count(&CopyResult::DeadLettered);
+                if let Some(letter) = letter.map(|it| it.id) {
+                    let to = Arc::new(QueueKey::clone(queue));
+                    self.record(
+                        settings,
+                        EventKind::DeadLettered {
+                            original,
+                            letter,
+                            to,
+                            cause,
+                        },
+                    );
+                }
                 Ok(true)
             }
-            Some(
+            Err(
                 error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. }),
             ) => {
                 let why = format!("its dead-letter queue rejects it: {error}");
                 self.log_failure(&settings.server, "has lost a message", &why);
-                self.count(&CopyResult::Dropped);
+                self.note_dropped((original, cause), settings);
                 Ok(true)
             }
             // The error may be temporary, such as a full disk, so the message is kept.
-            Some(error) => {
+            Err(error) => {
                 let what = "has messages that wait for its dead-letter queue";
                 self.log_failure(&settings.server, what, &error.to_string());
                 Ok(false)
             }
         }
+    }
+
+    fn note_dropped(
+        &self,
+        (original, cause): (MessageId, GiveUpCause),
+        settings: &DeliverySettings,
+    ) {
+        self.count(&CopyResult::Dropped);
+        let is_rejected = settings.subscriber.dead_letter_queue.is_some();
+        self.record(
+            settings,
+            EventKind::Dropped {
+                original,
+                cause,
+                is_rejected,
+            },
+        );
     }
 }
 

@@ -1,11 +1,11 @@
-//! Explains why a subscription's filter has rejected a message. The explanations are limited in rate, and interned, so that
-//! they take little time and memory under load.
+//! Explains why a filter has rejected a message, or why an endpoint has not responded. The explanations are limited in rate,
+//! and interned, so that they take little time and memory under load.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use zonemq_queue::time::Millis;
-use zonemq_queue::topics::omission::Omission;
 
 /// The maximum number of explanations per second.
 const MAX_PER_SECOND: usize = 1_000;
@@ -16,16 +16,16 @@ const MAX_CHARACTERS: usize = 300;
 /// The interned explanations that message events refer to. They name keys of filters, but no values of messages, so many
 /// messages share one.
 #[derive(Debug, Default)]
-pub(super) struct FilterReasons {
+pub(super) struct Reasons {
     known: BTreeSet<Arc<str>>,
     /// The current second, and the number of explanations made in it.
     spent: (u64, usize),
 }
 
-impl FilterReasons {
+impl Reasons {
     /// The text of a reason. Returns `None` if this second's budget is spent, or if the text is new and [`MAX_REASONS`] are
     /// kept already.
-    pub(super) fn explain(&mut self, now: Millis, why: &Omission) -> Option<Arc<str>> {
+    pub(super) fn explain(&mut self, now: Millis, why: &impl Display) -> Option<Arc<str>> {
         self.admit(now, || why.to_string())
     }
 
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn reasons_are_bounded_in_each_second_and_in_number() {
-        let mut reasons = FilterReasons::default();
+        let mut reasons = Reasons::default();
         let in_use: Vec<_> = (0..=MAX_PER_SECOND)
             .filter_map(|n| reasons.admit(Millis(0), || n.to_string()))
             .collect();
