@@ -56,12 +56,17 @@ function addressOf(sample) {
   return made.get(sample);
 }
 
+// The file for a report, which `open` then knows by this name.
+function reportOf(name) {
+  const path = join(folder, `${name}.html`);
+  made.set(name, pathToFileURL(path).href);
+  return path;
+}
+
 // The report of a scenario's run with seed 1, by the simulator.
 function simulated(scenario, ...options) {
-  const path = join(folder, `${scenario}.html`);
-  const run = spawnSync(process.env.ZONEMQ_SIM_BIN, ["run", scenario, ...options, "--report", path]);
+  const run = spawnSync(process.env.ZONEMQ_SIM_BIN, ["run", scenario, ...options, "--report", reportOf(scenario)]);
   assert.equal(run.status, options.length === 0 ? 0 : 1, `${run.stdout}${run.stderr}`);
-  made.set(scenario, pathToFileURL(path).href);
   return scenario;
 }
 
@@ -124,4 +129,4 @@ async function closeQuiet(page, home) {
   await page.close();
 }
 
-module.exports = { addressOf, closeQuiet, online, open, openAt, screenshot, settled, shownWindow, simulated, start, stop };
+module.exports = { addressOf, closeQuiet, online, open, openAt, reportOf, screenshot, settled, shownWindow, simulated, start, stop };

@@ -50,7 +50,7 @@ const TOLD = {
     ],
   }),
   fault: (fault) => ({
-    title: `Fault #${fault.number}: ${fault.kind}`,
+    title: `${fault.number === null ? "Surprise" : `Fault #${fault.number}`}: ${fault.kind}`,
     facts: [
       ["What", fault.words],
       ["Met", fault.nodes.length === 0 ? "no node" : fault.nodes.map(nodeName).join(", ")],

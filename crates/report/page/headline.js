@@ -16,14 +16,19 @@ const VERDICTS = {
 const isJudged = run.verdict.kind !== "not_judged";
 
 function headline() {
-  document.title = `${run.scenario}${isJudged ? `: ${VERDICTS[run.verdict.kind].words()}` : ""} · zonemq`;
+  const bug = run.planted_bug;
+  const changes = [run.settings, bug && `the planted bug ${bug.name}`].filter(Boolean);
+  const title = changes.length === 0 ? run.scenario : `${run.scenario} with ${changes.join(" and ")}`;
+  document.title = `${title}${isJudged ? `: ${VERDICTS[run.verdict.kind].words()}` : ""} · zonemq`;
   document.getElementById("headline").append(
     element("p", { class: "eyebrow" }, "zonemq · cluster run"),
-    element("h1", {}, run.scenario),
+    element("h1", {}, title),
+    ...(run.question === "" ? [] : [element("p", { id: "question", class: "lead" }, run.question)]),
     ...(isJudged ? [verdictLine()] : []),
     ...expectations(),
     document.getElementById("opening").content.cloneNode(true),
     element("p", { class: "summary" }, run.verdict.kind === "unknown" ? `${run.verdict.reason} ` : "", run.summary),
+    ...[...(bug ? [`The planted bug: ${bug.explanation}`] : []), ...run.conditions].map((it) => element("p", { class: "summary condition" }, it)),
     ...run.warnings.map((warning) => element("p", { class: "notice degraded" }, warning)),
     facts(),
     ...(run.replay === null ? [] : [replay()]),
@@ -31,6 +36,7 @@ function headline() {
   // The text between backticks is a command.
   const parts = run.teaches.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", {}, part)));
   document.querySelector("#teaches p").append(...parts);
+  if (bug) document.getElementById("teaches-title").append(" without the bug");
   document.getElementById("teaches").hidden = run.teaches === "";
   for (const id of ["queues", "to-queues"]) document.getElementById(id).hidden = !run.measurements.queue;
 }
@@ -65,10 +71,11 @@ function drawn(path) {
 
 function facts() {
   const lastEnd = run.faults.reduce((last, { to }) => Math.max(last, to), 0);
+  const isEndless = run.healed === null || run.faults.some(({ number, to }) => number === null && to >= run.end);
   const told = [
-    ["Seed", run.seed ?? "none: this run cannot be repeated"],
+    ["Seed", run.seed === null ? "none: this run cannot be repeated" : run.replay === null ? `${run.seed}, which does not repeat the timing` : run.seed],
     ["Length", seconds(run.end, 1)],
-    ...(run.faults.length === 0 ? [] : [["Last fault ended", run.healed === null ? "never" : `at ${seconds(lastEnd, 1)}`]]),
+    ...(run.faults.length === 0 ? [] : [["Last fault ended", isEndless ? "never" : `at ${seconds(lastEnd, 1)}`]]),
     ["Cluster", clusterSize],
     ["Faults", run.faults.length.toLocaleString("en")],
     ["Requests", run.calls.length.toLocaleString("en")],

@@ -25,7 +25,8 @@ function drawFaults(pen, scale) {
 function writeFault(pen, scale, fault, left, width, y) {
   pen.font = FONT.replace("12px", "11px");
   const needs = (text) => pen.measureText(text).width + 8;
-  const [full, number] = [`#${fault.number} ${fault.kind}`, `#${fault.number}`];
+  const number = fault.number === null ? "surprise" : `#${fault.number}`;
+  const full = `${number}${fault.number === null ? ":" : ""} ${fault.kind}`;
   const beside = roomAfter(fault, scale);
   const [text, x] =
     needs(full) <= width - 4 ? [full, left + 2]
@@ -227,7 +228,9 @@ function drawHealed(pen, scale, height) {
   pen.setLineDash([]);
   pen.fillStyle = paint.muted;
   pen.font = FONT.replace("12px", "11px");
-  pen.fillText("healed", x + 4, AXIS_HEIGHT + 11);
+  // A surprise that begins there has its own label in this place.
+  const isTaken = run.faults.some(({ number, to }) => number === null && to >= run.healed);
+  if (!isTaken) pen.fillText("healed", x + 4, AXIS_HEIGHT + 11);
   pen.font = FONT;
 }
 

@@ -5,7 +5,8 @@ const OVERVIEW_HEIGHT = 62;
 function startOverview() {
   const canvas = document.getElementById("overview");
   let scale = scaleOfTime(0, runEnd, 0, 1);
-  canvas.setAttribute("aria-label", "The whole run; the diagram shows the bright part");
+  const leaders = run.leaders.map(({ node, term, from, to }) => `${nodeName(node)} in term ${term} from ${seconds(from, 1)} to ${seconds(to, 1)}`);
+  canvas.setAttribute("aria-label", `The whole run; the diagram shows the bright part. Leaders: ${leaders.join(", ") || "none"}`);
   surface(canvas, OVERVIEW_HEIGHT, (pen, width, height) => {
     scale = scaleOfTime(0, runEnd, gutter(width), width - 1);
     drawOverview(pen, scale, height);
@@ -18,12 +19,13 @@ function drawOverview(pen, scale, height) {
   pen.fillStyle = paint.muted;
   writeWithin(pen, "leader", 8, 9, scale.left - 10);
   writeWithin(pen, "faults", 8, 25, scale.left - 10);
-  for (const band of roleBands.flat().filter(({ role }) => role === "leader")) {
+  for (const band of run.leaders) {
     const { left, width } = span(scale, band.from, band.to, 1);
     pen.fillStyle = paint.leader;
     pen.fillRect(left, 1, width - 1, 16);
     pen.fillStyle = paint["on-leader"];
-    writeWithin(pen, nodeName(band.node), left + 5, 9.5, width - 8);
+    const full = `${nodeName(band.node)}, term ${band.term}`;
+    writeWithin(pen, pen.measureText(full).width <= width - 8 ? full : nodeName(band.node), left + 5, 9.5, width - 8);
   }
   for (const fault of run.faults) {
     const { left, width } = span(scale, fault.from, fault.to, 3);

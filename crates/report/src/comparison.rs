@@ -13,6 +13,20 @@ use crate::timeline::Timeline;
 pub struct Comparison(pub Vec<(String, Timeline)>);
 
 impl Comparison {
+    /// The runs in the files with these names. A run of a sweep is named by its values and its seed, unless another run has
+    /// the same ones.
+    pub fn of_files(files: Vec<(String, Timeline)>) -> Comparison {
+        let swept =
+            |run: &Timeline| Some(format!("{}, seed {}", run.settings.as_ref()?, run.seed?));
+        let names: Vec<_> = files.iter().map(|(_, run)| swept(run)).collect();
+        let is_unique =
+            |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
+        let runs = files
+            .into_iter()
+            .map(|(file, run)| (swept(&run).filter(is_unique).unwrap_or(file), run));
+        Comparison(runs.collect())
+    }
+
     /// A column for each run, and a row for each figure.
     pub fn table(&self) -> Table {
         let row = |title: &str, cell: &dyn Fn(&Timeline) -> String| {
@@ -73,7 +87,7 @@ impl Comparison {
                     .chain(&of_sends(run, &all))
                     .map(Chart::element)
                     .collect::<String>(),
-                escaped(&run.scenario),
+                escaped(&run.title()),
                 faults.collect::<Vec<_>>().join("\n")
             )
         });

@@ -15,17 +15,27 @@ const MAX_KINDS: usize = 4;
 impl Timeline {
     /// The sentences with which a report opens.
     pub fn opening(&self) -> [String; 3] {
-        [self.cause(), effect(&self.measurements), self.outcome()]
+        [
+            self.cause() + &self.surprises(),
+            effect(&self.measurements),
+            self.outcome(),
+        ]
     }
 
     fn cause(&self) -> String {
         let times = self.measurements.disturbances.iter();
         let from = times.clone().map(|(from, _)| *from).min();
         let Some((from, to)) = from.zip(times.clone().map(|(_, to)| *to).max()) else {
-            return "No fault was injected.".to_owned();
+            let verb = if self.faults.is_empty() {
+                "injected"
+            } else {
+                "planned"
+            };
+            return format!("No fault was {verb}.");
         };
-        let bursts = times.len().saturating_sub(self.faults.len()) as u64;
-        let faults = match &self.faults[..] {
+        let planned: Vec<&Fault> = self.planned_faults().collect();
+        let bursts = times.len().saturating_sub(planned.len()) as u64;
+        let faults = match &planned[..] {
             [] => None,
             [one] => Some(format!("one fault ({})", self.describe(one))),
             all => Some(format!("{} faults ({})", all.len(), kinds(all))),
@@ -38,6 +48,18 @@ impl Timeline {
             time(to),
             all.join(" and ")
         )
+    }
+
+    /// A further sentence, if the run had faults outside of its plan.
+    fn surprises(&self) -> String {
+        let all = self.faults.iter().filter(|it| it.number.is_none());
+        let all: Vec<String> = all
+            .map(|it| format!("{} at {}", self.describe(it), time(it.from)))
+            .collect();
+        if all.is_empty() {
+            return String::new();
+        }
+        format!(" The simulator added: {}.", all.join(", "))
     }
 
     fn describe(&self, fault: &Fault) -> String {
@@ -155,7 +177,7 @@ fn longest_wait(run: &Measurements, parts: &[Part<'_>]) -> Option<String> {
     ))
 }
 
-fn kinds(faults: &[Fault]) -> String {
+fn kinds(faults: &[&Fault]) -> String {
     let kinds: BTreeSet<&str> = faults.iter().map(|it| it.kind.as_str()).collect();
     if kinds.len() > MAX_KINDS {
         return format!("of {} kinds", kinds.len());

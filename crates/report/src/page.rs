@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use zonemq_recording::Progress;
 
 use crate::html::{self, hash};
+use crate::leaders::LedTerm;
 use crate::measurements::Measurements;
 use crate::sections;
 use crate::timeline::Timeline;
@@ -72,12 +73,13 @@ pub fn read(page: &str) -> Option<Timeline> {
     Some(run)
 }
 
-/// A report with another headline. `None` if the page is not a report.
-pub fn retitled(page: &str, title: &str) -> Option<String> {
+/// The report of a sweep's run, named by this scenario and these values of its keys. `None` if the page is not a report.
+pub fn with_settings(page: &str, scenario: &str, settings: Option<&str>) -> Option<String> {
     let (before, rest) = page.split_once(DATA)?;
     let (data, after) = rest.split_once("</script>")?;
     let mut run: Map<String, Value> = serde_json::from_str(data).ok()?;
-    run.insert("scenario".to_owned(), title.into());
+    run.insert("scenario".to_owned(), scenario.into());
+    run.insert("settings".to_owned(), settings.into());
     Some(format!("{before}{DATA}{}</script>{after}", json(&run)))
 }
 
@@ -98,6 +100,7 @@ struct Packed<'t> {
     rest: Timeline,
     /// Numbers in browsers are exact up to 2^53, but a seed needs all of its digits.
     exact_seed: Option<String>,
+    leaders: Vec<LedTerm>,
     rpc_kinds: Vec<&'t str>,
     rpc_rows: Vec<RpcRow<'t>>,
     progress_rows: Vec<[u64; 5]>,
@@ -138,6 +141,7 @@ impl<'t> Packed<'t> {
         });
         Packed {
             exact_seed: timeline.seed.map(|seed| seed.to_string()),
+            leaders: timeline.leaders(),
             rpc_kinds,
             rpc_rows,
             progress_rows: progress_rows.collect(),

@@ -27,7 +27,7 @@ pub struct Sweep {
     pub title: String,
     /// The name of the horizontal axis, if it is not that of the first key.
     pub x_title: Option<String>,
-    /// The scenario's description.
+    /// The scenario's question, and its description if no key varies.
     pub teaches: String,
     /// The keys that vary. The first is the horizontal axis, and each combination of the others is a curve.
     pub keys: Vec<String>,

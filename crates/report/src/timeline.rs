@@ -22,7 +22,19 @@ pub struct Timeline {
     pub scenario: String,
     /// The scenario's description.
     pub teaches: String,
-    /// The seed; `None` if the run cannot be repeated.
+    /// The question that the scenario asks.
+    #[serde(default)]
+    pub question: String,
+    /// The values that a sweep has given this run, such as `fault.0.amount=5`.
+    #[serde(default)]
+    pub settings: Option<String>,
+    /// The bug that the nodes had on purpose.
+    #[serde(default)]
+    pub planted_bug: Option<PlantedBug>,
+    /// What else the seed has changed about the nodes, in sentences.
+    #[serde(default)]
+    pub conditions: Vec<String>,
+    /// The seed, if there is one. On real processes, it does not decide the timing.
     pub seed: Option<u64>,
     /// The command that repeats the run.
     pub replay: Option<String>,
@@ -68,9 +80,23 @@ pub struct Timeline {
 }
 
 impl Timeline {
+    /// The scenario, with the values of a sweep and the planted bug.
+    pub(crate) fn title(&self) -> String {
+        let bug = self
+            .planted_bug
+            .as_ref()
+            .map(|it| format!("the planted bug {}", it.name));
+        let changes: Vec<String> = self.settings.iter().cloned().chain(bug).collect();
+        if changes.is_empty() {
+            return self.scenario.clone();
+        }
+        format!("{} with {}", self.scenario, changes.join(" and "))
+    }
+
     /// The figures and the warnings for a terminal.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = self.measurements.lines();
+        lines.extend(self.leaders_line());
         lines.extend(
             self.opening()
                 .into_iter()
@@ -80,10 +106,15 @@ impl Timeline {
         lines
     }
 
+    /// The faults of the scenario's plan, without surprises.
+    pub(crate) fn planned_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().filter(|it| it.number.is_some())
+    }
+
     /// Adds a warning if a fault has hit a zone without senders, but not all zones. The figures then flatter the run.
     pub fn warn_of_zones_without_senders(&mut self) {
         let all: BTreeSet<&str> = self.nodes.iter().map(|it| it.zone.as_str()).collect();
-        let hit = self.faults.iter().map(|fault| {
+        let hit = self.planned_faults().map(|fault| {
             let nodes = fault.nodes.iter().filter_map(|at| self.nodes.get(*at));
             nodes.map(|it| it.zone.as_str()).collect::<BTreeSet<_>>()
         });
@@ -129,6 +160,15 @@ impl Timeline {
             self.rpcs.truncate(MAX_RPCS);
         }
     }
+}
+
+/// A bug that the simulator has switched on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlantedBug {
+    /// Its name for `--plant`.
+    pub name: String,
+    /// What it does wrong.
+    pub explanation: String,
 }
 
 /// The verdict of a run.
@@ -210,8 +250,8 @@ pub struct Violation {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Fault {
-    /// Its number in the plan, as in replay commands.
-    pub number: usize,
+    /// Its number in the plan, as in replay commands. A *surprise*, which the simulator adds to the plan, has none.
+    pub number: Option<usize>,
     /// Its kind, as in scenarios: `power-loss`.
     pub kind: String,
     /// Its description in one sentence.

@@ -309,6 +309,7 @@ mod tests {
         for (name, text) in BUNDLED {
             let scenario = parse(name, text).unwrap_or_else(|error| panic!("{error}"));
             assert!(scenario.teaches.len() > 100, "{name} teaches nothing");
+            assert!(scenario.question.ends_with('?'), "{name} asks nothing");
         }
     }
 

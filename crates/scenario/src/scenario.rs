@@ -20,6 +20,9 @@ use crate::workload::Load;
 #[serde(deny_unknown_fields, remote = "Self")]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Scenario {
+    /// What a run is to find out, in one sentence. Unlike `teaches`, it holds for any values that a sweep sets.
+    #[serde(default)]
+    pub question: String,
     /// Explains in one paragraph what the scenario shows.
     #[serde(default)]
     pub teaches: String,

@@ -86,6 +86,18 @@ impl Builds {
         }
     }
 
+    /// A sentence for the report, unless all nodes always have the newest build.
+    pub(crate) fn describe(&self) -> Option<String> {
+        let (RulesVersion(old), then) = match self {
+            Builds::Newest => return None,
+            Builds::Mixed(old, _) => (old, "a restart may upgrade or downgrade a node"),
+            Builds::Upgraded(old) => (old, "a restart upgrades a node"),
+        };
+        Some(format!(
+            "The nodes begin with an older release (rules version {old}), and {then}."
+        ))
+    }
+
     /// The first build of a host.
     pub(crate) fn first(&self) -> Installed {
         Installed::new(match self {

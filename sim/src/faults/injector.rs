@@ -19,7 +19,7 @@ use crate::world::SimRandom;
 use crate::world::disk::{DiskFaults, PowerLoss};
 
 /// Pause before a node that stopped by itself is restarted, like a supervisor.
-const SUPERVISOR_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const SUPERVISOR_PAUSE: Duration = Duration::from_secs(1);
 
 /// An event for the output and the report.
 #[derive(Clone, Debug)]
@@ -67,8 +67,10 @@ pub(crate) struct Injector {
     /// The nodes that were restarted with a new build when all faults ended.
     pub(super) last_upgrades: usize,
     pub(crate) log: Vec<LogLine>,
-    /// All injected faults, for reports.
+    /// The faults of the plan that were injected, for reports.
     pub(crate) faults: Vec<zonemq_report::Fault>,
+    /// What was done to nodes outside of the plan.
+    pub(crate) surprises: Vec<zonemq_report::Fault>,
     pub(crate) hits: FaultHits,
     pub(crate) violations: Vec<String>,
     pub(super) links_are_stale: bool,
@@ -98,6 +100,7 @@ impl Injector {
             last_upgrades: 0,
             log: Vec::new(),
             faults: Vec::new(),
+            surprises: Vec::new(),
             hits: FaultHits::default(),
             violations: Vec::new(),
             links_are_stale: network != Network::default(),
@@ -231,27 +234,7 @@ impl Injector {
             hosts = Vec::from_iter(self.host_to_damage(cluster, hosts));
             NO_NODE_TO_DAMAGE.clone_into(&mut why);
         }
-        let names: Vec<&str> = hosts
-            .iter()
-            .map(|i| cluster.host(*i).name.as_str())
-            .collect();
-        let what = format!(
-            "[{number}] {} of {} ({}) for {:.2} s, amount {:.2}",
-            fault.kind,
-            fault.target,
-            names.join(" "),
-            lasts.as_secs_f64(),
-            fault.amount
-        );
-        self.faults.push(zonemq_report::Fault {
-            number,
-            kind: fault.kind.to_string(),
-            words: what.clone(),
-            nodes: hosts.iter().map(|host| host.0).collect(),
-            from: micros(self.scenario_time(now)),
-            to: micros(self.scenario_time(now + lasts)),
-        });
-        self.note(now, what);
+        self.name_fault(cluster, (number, lasts), &fault, &hosts);
         let kind = fault.kind.to_string();
         if hosts.is_empty() {
             return self.hits.miss(number, &kind, &why);
@@ -396,7 +379,7 @@ impl Injector {
         self.links_are_stale |= !fault.links.is_empty();
         let now = micros(self.scenario_time(cluster.now()));
         let spans = self.faults.iter_mut();
-        for span in spans.filter(|span| span.number == fault.number) {
+        for span in spans.filter(|span| span.number == Some(fault.number)) {
             span.to = now;
         }
         match fault.kind {

@@ -90,8 +90,13 @@ impl Injector {
             cluster
                 .coverage
                 .add("node: leader killed while voters change", 1);
-            let name = &cluster.host(leader).name;
-            self.note(cluster.now(), format!("{name} dies while voters change"));
+            let words = ("kill", "dies while voters change");
+            self.name_surprise(
+                cluster,
+                words,
+                leader,
+                Some(super::injector::SUPERVISOR_PAUSE),
+            );
         }
     }
 }

@@ -5,6 +5,7 @@ mod file_damage;
 mod health;
 mod injector;
 mod members;
+mod naming;
 mod recovery;
 mod rollback;
 mod scripted;

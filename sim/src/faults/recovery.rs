@@ -1,5 +1,7 @@
 //! The recovery phase: undoes all faults after the clients have worked.
 
+use std::time::Duration;
+
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use zonemq_node::RulesVersion;
@@ -40,8 +42,8 @@ impl Injector {
                 cluster.crash(index, Crash::Process);
                 cluster.host(index).build.upgrade();
                 self.last_upgrades += 1;
-                let what = format!("{} is upgraded", cluster.host(index).name);
-                self.note(cluster.now(), what);
+                let words = ("upgrade", "is upgraded, with a restart");
+                self.name_surprise(cluster, words, index, Some(Duration::ZERO));
             }
         }
     }
@@ -93,8 +95,8 @@ impl Injector {
             }
             cluster.crash(index, Crash::ForGood);
             cluster.coverage.add("node: dead for good", 1);
-            let name = &cluster.host(index).name;
-            self.note(cluster.now(), format!("{name} stays dead for good"));
+            let words = ("permanent kill", "is killed, and stays down for good");
+            self.name_surprise(cluster, words, index, None);
             self.dead.insert(index);
         }
     }

@@ -30,7 +30,7 @@ impl Injector {
         self.hits.hit(number);
         cluster.coverage.add(&format!("fault: {kind}"), 1);
         self.faults.push(zonemq_report::Fault {
-            number,
+            number: Some(number),
             kind,
             words,
             nodes: Vec::new(),

@@ -197,7 +197,7 @@ mod tests {
 
     fn fault(kind: Kind, from: u64, to: u64) -> Fault {
         Fault {
-            number: 0,
+            number: Some(0),
             kind: kind.to_string(),
             words: String::new(),
             nodes: Vec::new(),

@@ -35,6 +35,12 @@ pub(crate) fn write_history(path: &Path, events: &[Event]) -> anyhow::Result<()>
 
 /// Prints the faults, the figures and the warnings, as `zonemq run` does for real processes.
 pub(crate) fn print_summary(args: &RunArgs, timeline: &Timeline) {
+    if let Some(bug) = &timeline.planted_bug {
+        println!("The bug {} is planted. {}", bug.name, bug.explanation);
+    }
+    for condition in &timeline.conditions {
+        println!("{condition}");
+    }
     // Otherwise the faults follow among all other events.
     for fault in timeline.faults.iter().filter(|_| !args.verbose) {
         let at = Duration::from_micros(fault.from).as_secs_f64();

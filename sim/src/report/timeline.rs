@@ -2,7 +2,7 @@
 
 use zonemq_history::event::EventKind;
 use zonemq_recording::micros;
-use zonemq_report::Timeline;
+use zonemq_report::{Fault, PlantedBug, Timeline};
 use zonemq_scenario::{ClientAddress, Scenario};
 use zonemq_workload::{calls, expectations};
 
@@ -57,6 +57,13 @@ pub(crate) fn timeline(
     let mut timeline = Timeline {
         scenario: case.scenario.clone(),
         teaches,
+        question: scenario.question.clone(),
+        settings: None,
+        planted_bug: case.bug().ok().flatten().map(|bug| PlantedBug {
+            name: bug.as_str().to_owned(),
+            explanation: bug.explanation().trim().to_owned(),
+        }),
+        conditions: finished.conditions.clone(),
         seed: Some(case.seed),
         replay: Some(case.command_line("replay")),
         verdict: finished.verdict.clone(),
@@ -67,7 +74,7 @@ pub(crate) fn timeline(
         roles: seen.roles,
         group_leaders,
         warnings: finished.warnings.clone(),
-        faults: finished.faults.clone(),
+        faults: all_faults(finished),
         progress: seen.progress,
         rpcs,
         calls,
@@ -82,6 +89,17 @@ pub(crate) fn timeline(
     }
     timeline.limit_rpcs();
     timeline
+}
+
+/// The faults of the plan and the surprises, ordered by their start.
+fn all_faults(finished: &Finished) -> Vec<Fault> {
+    let surprises = finished.surprises.iter().map(|it| Fault {
+        to: it.to.min(micros(finished.simulated)),
+        ..it.clone()
+    });
+    let mut all: Vec<Fault> = finished.faults.iter().cloned().chain(surprises).collect();
+    all.sort_by_key(|it| it.from);
+    all
 }
 
 fn limit<T>(items: &mut Vec<T>, most: usize, what: &str, left_out: &mut Vec<String>) {

@@ -7,6 +7,7 @@ use zonemq_history::event::Event;
 use zonemq_report::{Fault, Measurements, Node, RoleChange, Verdict};
 use zonemq_workload::{ClientPool, calls};
 
+use crate::cluster::builds::Builds;
 use crate::faults::LogLine;
 
 /// What has happened in a run.
@@ -24,6 +25,10 @@ pub(crate) struct Finished {
     pub(crate) coverage: BTreeMap<String, u64>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) faults: Vec<Fault>,
+    /// What was done to nodes outside of the plan. The figures of faults do not count it.
+    pub(crate) surprises: Vec<Fault>,
+    /// How the seed has changed the nodes, in sentences.
+    pub(crate) conditions: Vec<String>,
     /// The zone of each client.
     pub(crate) client_zones: BTreeMap<String, String>,
     /// The simulated time at which the scenario began. All other times count from there.
@@ -44,4 +49,15 @@ impl Finished {
         (self.pool).measure(&mut measurements, &self.client_zones, self.busy);
         measurements
     }
+}
+
+/// Sentences about the builds of a run, and about the limits that its seed has made small.
+pub(super) fn conditions(builds: &Builds, small_limits: &[String]) -> Vec<String> {
+    let limits = (!small_limits.is_empty()).then(|| {
+        format!(
+            "The seed has made limits of the nodes small: {}.",
+            small_limits.join("; ")
+        )
+    });
+    builds.describe().into_iter().chain(limits).collect()
 }

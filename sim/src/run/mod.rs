@@ -102,6 +102,7 @@ pub(crate) fn run(
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
     let builds = Builds::of(scenario.run, case.seed);
+    let conditions = finished::conditions(&builds, &small_limits);
     let is_signed = signatures::draw(seed).is_some();
     let application = || application::draw(case.seed, queue_groups > 0, is_signed);
     let application = load.drawn.then(application);
@@ -184,6 +185,8 @@ pub(crate) fn run(
         coverage: run.cluster.coverage.counts(),
         nodes: run.cluster.hosts.iter().map(node).collect(),
         faults: run.injector.faults,
+        surprises: run.injector.surprises,
+        conditions,
         client_zones,
         origin,
         simulated: run.cluster.now().saturating_sub(origin),

@@ -77,6 +77,10 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
                   wait before they hold an election. Whatever was acknowledged before must be on \
                   the disks of the two that remain."
             .to_owned(),
+        question: format!("Is {HOSTILE} safe?"),
+        settings: None,
+        planted_bug: None,
+        conditions: vec![format!("A limit is small: {HOSTILE}.")],
         seed: Some(u64::MAX - 58),
         replay: Some(
             "cargo sim run leader-power-loss --seed 18446744073709551557 --only 1,2".to_owned(),
@@ -173,7 +177,7 @@ fn roles() -> Vec<RoleChange> {
 fn faults() -> Vec<Fault> {
     vec![
         Fault {
-            number: 1,
+            number: Some(1),
             kind: "power-loss".to_owned(),
             words: "The leader loses power, and with it all that it had not synced; it is started again later."
                 .to_owned(),
@@ -182,7 +186,7 @@ fn faults() -> Vec<Fault> {
             to: RESTART,
         },
         Fault {
-            number: 2,
+            number: Some(2),
             kind: "slow-link".to_owned(),
             words: format!("Everything between n2 and n3 takes 80 ms longer. {HOSTILE}"),
             nodes: vec![1, 2],
@@ -190,7 +194,7 @@ fn faults() -> Vec<Fault> {
             to: SLOW.end,
         },
         Fault {
-            number: 3,
+            number: Some(3),
             kind: "clock-jump".to_owned(),
             words: "The clock of n3 jumps by an hour.".to_owned(),
             nodes: vec![2],

@@ -30,7 +30,7 @@ pub(crate) fn run(args: &CompareArgs) -> Result<(), Failure> {
     for path in &args.reports {
         runs.push((path.display().to_string(), report_file::read(path)?));
     }
-    let comparison = Comparison(runs);
+    let comparison = Comparison::of_files(runs);
     let figures = comparison.table();
     let mut table = table::with_header(figures.header);
     table::align_numbers(table.add_rows(figures.rows), 1);

@@ -111,7 +111,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
         x_title: args.x_title.clone(),
         teaches: variants
             .first()
-            .map_or_default(|it| it.scenario.teaches.clone()),
+            .map_or_default(|it| format!("{} {}", it.scenario.question, it.scenario.teaches)),
         keys: args.set.iter().map(|it| it.key().to_owned()).collect(),
         figures: args.figures.clone(),
         plot: match args.plot {
@@ -132,10 +132,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
             let name = format!("variant-{number}-seed-{seed}.html");
             let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);
             let mut timeline = run::once(&once, &mut stop).await?;
-            if !args.set.is_empty() {
-                let title = format!("{} with {}", args.scenario, variant.settings);
-                retitle(&folder.join(&name), &title)?;
-            }
+            retitle(&folder.join(&name), &args.scenario, &variant.settings)?;
             accept_baseline(&mut timeline, &args.set, variant);
             let report = Path::new(folder.file_name().unwrap_or_default()).join(name);
             let finished = SweepRun {
@@ -178,9 +175,10 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
 }
 
 /// Names the report of a run by its values, in place of the file of its variant.
-fn retitle(report: &Path, title: &str) -> anyhow::Result<()> {
+fn retitle(report: &Path, scenario: &str, settings: &str) -> anyhow::Result<()> {
+    let settings = Some(settings).filter(|it| !it.is_empty());
     let page = fs::read_to_string(report).ok();
-    let page = page.and_then(|page| zonemq_report::retitled(&page, title));
+    let page = page.and_then(|page| zonemq_report::with_settings(&page, scenario, settings));
     let page = page.with_context(|| format!("{} cannot be read", report.display()))?;
     report_file::write(report, &page)
 }

@@ -309,11 +309,9 @@ async fn play(
         rpcs,
         took: recorder.elapsed(),
     };
-    let title = format!(
-        "{} on real processes, with faults of seed {seed}",
-        args.name()
-    );
+    let title = format!("{} on real processes", args.name());
     let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
+    timeline.seed = Some(seed);
     let length = scenario.run.seconds;
     (clients.pool).measure(&mut timeline.measurements, &clients.zones, length);
     timeline.expectations = expectations(scenario, &timeline.measurements);

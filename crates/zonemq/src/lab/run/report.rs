@@ -87,6 +87,7 @@ pub(in crate::lab) fn timeline(
     let (warnings, group_leaders) = (warnings.collect(), ended.seen.group_leaders.into_changes());
     let mut timeline = Timeline {
         scenario: title,
+        question: scenario.question.clone(),
         teaches: scenario.teaches.trim().to_owned(),
         verdict: ended.verdict,
         summary: ended.summary,
@@ -139,10 +140,10 @@ impl Delay {
                 )
             })
             .collect();
+        let number = fault.number?;
         (!parts.is_empty()).then(|| {
             format!(
-                "[{}] {} {}. The charts show the real times.",
-                fault.number,
+                "[{number}] {} {}. The charts show the real times.",
                 fault.kind,
                 parts.join(" and ")
             )
@@ -175,7 +176,7 @@ fn shown(
         end: to.saturating_sub(due),
     };
     let fault = Fault {
-        number: step.number,
+        number: Some(step.number),
         kind: step.kind.to_string(),
         words: format!("{} for {:.2} s", set.description, step.lasts.as_secs_f64()),
         nodes,
@@ -225,7 +226,7 @@ mod tests {
         assert_eq!(all_respond_after(8_000_000, &[], &responses), 8_000_000);
 
         let fault = Fault {
-            number: 1,
+            number: Some(1),
             kind: "kill".to_owned(),
             ..Fault::default()
         };
