@@ -138,6 +138,67 @@ describe("the lecture", () => {
     await closeQuiet(page, address);
   });
 
+  // Opens the end of a step. Resolves with the page, and with the numbers above the columns of its logs.
+  async function endOf(step, options = {}) {
+    const page = await openAt(`${address}#${step}`, options);
+    await page.emulateMedia({ reducedMotion: "reduce" });
+    await page.locator(".lesson button.filled").click();
+    await page.getByRole("slider").press("End");
+    await page.locator(".lesson > .played .moment", { hasText: /^Result/ }).waitFor();
+    const notes = await page.locator(".lesson > .played .stage > .of-log").allTextContents();
+    return [page, notes];
+  }
+
+  test("a log that catches up is shown from the first entry that it gets, also on a phone", async () => {
+    for (const width of [1280, 390]) {
+      const [page, columns] = await endOf("log-repair/10", { width });
+      assert.deepEqual(columns.slice(0, 3), ["1", "2", "3"]);
+      const row = page.locator(".lesson > .played .stage g", {
+        has: page.locator("[data-log='4']"),
+      });
+      await row.getByText("apple").waitFor();
+      await closeQuiet(page, address);
+    }
+  });
+
+  test("the columns of a log count up to its commit index, with the entries that are left out", async () => {
+    for (const step of ["own-term/14", "old-term/16"]) {
+      const [page, columns] = await endOf(step);
+      const numbers = columns.flatMap((column) => {
+        const [first, last = first] = column.split("–").map(Number);
+        return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+      });
+      const row = page.locator(".lesson > .played .stage g", {
+        has: page.locator("[data-log='0']"),
+      });
+      const commit = Number(await row.locator("text:not([class])").last().textContent());
+      assert.ok(commit > 2, `${commit}`);
+      assert.deepEqual(
+        numbers.slice(0, commit),
+        Array.from({ length: commit }, (_, at) => at + 1),
+      );
+      await closeQuiet(page, address);
+    }
+  });
+
+  test("a contrast ends with the answer that differs between its sides", async () => {
+    const page = await openAt(`${address}#minority/5`);
+    await page.getByRole("button", { name: "Play both" }).click();
+    await page.getByRole("button", { name: "Skip to the result" }).click();
+    for (const [at, fate] of ["“hat”: no answer", "“hat”: confirmed"].entries())
+      await page.locator(".sides .stage").nth(at).getByText(fate).waitFor();
+    await closeQuiet(page, address);
+  });
+
+  test("the space bar opens the lesson that has the focus", async () => {
+    const page = await openAt(address);
+    const last = page.locator("#lessons a").last();
+    const title = await last.textContent();
+    await last.press(" ");
+    await page.getByText(`${title} · 1 of`).waitFor();
+    await closeQuiet(page, address);
+  });
+
   test("the only node looks damaged when its disk is destroyed, as does one with a truncated log", async () => {
     const page = await openAt(address);
     await page.emulateMedia({ reducedMotion: "reduce" });

@@ -232,12 +232,12 @@ describe("lessons", () => {
     const [QueueUrl] = await queues();
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl, VisibilityTimeout: 60 });
     await button(page).click();
-    await page.getByText("✗ Not yet: the first consumer received nothing").waitFor();
+    await page.getByText("✗ Not yet: one worker received nothing").waitFor();
     const [{ ReceiptHandle }] = Messages;
     await cluster.sqs("ChangeMessageVisibility", { QueueUrl, ReceiptHandle, VisibilityTimeout: 0 });
     await button(page).click();
     await page.getByRole("button", { name: "Skip to the result" }).click();
-    await page.getByText("✓ the first consumer received “job”").waitFor();
+    await page.getByText("✓ one worker received “job”").waitFor();
     await page.getByRole("link", { name: "All lessons" }).click();
     await isLeft();
     await close(page);

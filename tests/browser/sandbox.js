@@ -195,6 +195,27 @@ describe("the sandbox", () => {
     await closeQuiet(page, address);
   });
 
+  test("a double click adds one step, and Back restores the steps that an action has replaced", async () => {
+    const page = await open({ height: 800 });
+    const send = page
+      .getByRole("group", { name: /^Actions/ })
+      .getByRole("button", { name: "Send" });
+    await send.dblclick();
+    await idle(page);
+    for (const _ of [1, 2]) await act(page, "n1", "Send");
+    const all = await steps(page);
+    assert.equal(all.length, 4, `${all}`);
+    await page.getByRole("button", { name: "1. Send" }).click();
+    await idle(page);
+    await act(page, "n1", "Crash");
+    assert.equal((await steps(page)).length, 3);
+    await page.goBack();
+    await page.getByRole("button", { name: "3. Send" }).waitFor();
+    assert.deepEqual(await steps(page), all);
+    await screenshot(page, "sandbox-back");
+    await closeQuiet(page, address);
+  });
+
   test("a node and a link can be acted on with the keyboard alone", async () => {
     const page = await open();
     const press = async (...keys) => {

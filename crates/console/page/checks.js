@@ -104,7 +104,7 @@ const CHECKS = {
   nothing_came: ({ received, tookMillis }, lesson) => (received.length === 0 ? [true, `no message was received in ${seconds(tookMillis)}.`] : [false, `${got(received, lesson)}.`]),
   one_got: ({ received, rival }, _, { body }) => [
     received.length === 1 && received[0].body === body && rival.length === 0,
-    `the first consumer received ${listed(received)}, and the second ${listed(rival)}.`,
+    `one worker received ${listed(received)}, and the other one ${listed(rival)}.`,
   ],
   came_again: ({ received, tookMillis }, lesson, { body, times }) => {
     const [one, ...more] = received;

@@ -67,6 +67,19 @@ function stepOfDifference(steps, without) {
   return steps.length - 1;
 }
 
+/** Lets the client of each side keep the last answer that differs between them, instead of its latest one. Otherwise both
+ * sides could look the same in the step that shows the harm.
+ * @param {{ recording: Recording }[][]} runs */
+function keepDifferingAnswers(runs) {
+  let differing = [];
+  for (const at of runs[0].keys()) {
+    const sides = runs.map((steps) => steps[at].recording);
+    for (const [side, call] of differing.entries()) sides[side].earlierCall = call;
+    const last = sides.map(({ calls }) => calls.at(-1));
+    if (!last.includes(undefined) && last[0].answer !== last[1].answer) differing = last;
+  }
+}
+
 export class ContrastView {
   constructor() {
     this.sides = [side("With the rule"), side("Without it")];
@@ -85,6 +98,7 @@ export class ContrastView {
     [this.node.hidden, this.steps.hidden] = [false, false];
     this.broken = story.broken;
     this.runs = [steps, story.steps].map((recorded) => new RecordedLesson(lesson, recorded).steps);
+    keepDifferingAnswers(this.runs);
     this.decisive = decisiveStep(this.runs[0], this.runs[1]);
     const buttons = lesson.steps.map(({ title }, number) =>
       element(

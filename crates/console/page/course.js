@@ -18,14 +18,14 @@ export class CourseView {
     this.linksOf = linksOf;
     this.view = new LessonView(byId("lesson"));
     byId("lessons").append(...lessonItems(course, (lesson) => this.addressOf(lesson)));
-    // A presenter's key starts the first lesson. This listener comes after that of the lesson, which may just have ended.
+    // A presenter's key starts the lesson that has the focus, or else the first one. This listener comes after that of the
+    // lesson, which may just have ended.
     addEventListener("keydown", (event) => {
-      if (
-        !event.defaultPrevented &&
-        byId("lessons").offsetParent !== null &&
-        presenterKey(event) > 0
-      )
-        location.hash = this.addressOf(course.lessons[0]);
+      if (event.defaultPrevented || byId("lessons").offsetParent === null) return;
+      if (presenterKey(event) <= 0) return;
+      event.preventDefault();
+      const link = byId("lessons").querySelector("a:focus") ?? byId("lessons").querySelector("a");
+      location.hash = link.getAttribute("href");
     });
   }
 

@@ -32,7 +32,7 @@ export function shortened(words, most) {
   return characters.length > most ? `${characters.slice(0, most - 1).join("")}…` : words;
 }
 
-// The latest entries that somebody has asked for.
+// The entries that somebody has asked for, in order.
 function shownIndexes(recording, last, time, most) {
   let newest = 0;
   const isShown = (index) => {
@@ -53,13 +53,20 @@ function shownIndexes(recording, last, time, most) {
     recording.knownEntries ?? LOOKED_AT,
   );
   const latest = Array.from({ length: Math.max(0, length) }, (_, at) => last - at);
-  const shown = [];
-  for (const index of latest) {
-    if (shown.length < most && isShown(index)) shown.push(index);
-  }
+  const shown = latest.filter(isShown);
   // A new cluster has nothing else.
   if (shown.length === 0 && !recording.isLesson) shown.push(...latest.slice(0, most));
   return shown.sort((a, b) => a - b);
+}
+
+/** The first entry that a lesson's step copies to a node that is behind, if the step ends before the newest of the `indexes`.
+ * The picture begins there, since the latest entries would not show what happens.
+ * @type {(recording: import("./recording.js").Recording, indexes: number[]) => number} */
+function firstCaughtUp({ isLesson, entries, start }, indexes) {
+  const copied = isLesson ? entries.flat().filter(({ at }) => at > start) : [];
+  const shown = indexes.filter((index) => copied.some((it) => it.index === index));
+  const isBehind = shown.length > 0 && copied.every(({ index }) => index < indexes.at(-1));
+  return isBehind ? shown[0] : Infinity;
 }
 
 // What an entry says, in one line. During joint consensus, each set of voters has its own.
@@ -221,11 +228,19 @@ export function drawLogs(svg, recording, time, { top, width }) {
   let x = ROW_NAME + heads.length * STATE.width;
   const gaps = () =>
     [...indexes, last + 1].filter((index, at) => index > (indexes[at - 1] ?? before) + 1).length;
-  while (
-    indexes.length > 0 &&
-    x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > right + CELL.gap
-  )
-    indexes.shift();
+  const first = firstCaughtUp(recording, indexes);
+  const isTooWide = () =>
+    x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > right + CELL.gap;
+  while (indexes.length > most || (indexes.length > 0 && isTooWide()))
+    indexes.splice(indexes[0] < first ? 0 : -1, 1);
+  // The numbers of entries that are left out, so that a commit index can be found among the columns. Only those of a
+  // lesson are short enough.
+  const drawLeftOut = (from, to) => {
+    if (!recording.isLesson) return;
+    const words = [...new Set([from, to].map((index) => recording.number(index)))].join("–");
+    const middle = Math.min(x + (LEFT_OUT - CELL.gap) / 2, right - 4 * words.length);
+    svg.append(note(middle, top + 16, words));
+  };
   const column = (at) => ROW_NAME + (at + 0.5) * STATE.width - CELL.gap;
   svg.append(...heads.map((head, at) => note(column(at), top + 16, head, "note")));
   if (heads.length === 0) svg.append(note(12, top + 16, "log", "note"));
@@ -245,6 +260,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
     if (index > (indexes[at - 1] ?? before) + 1) {
       for (const [node, row] of rows.entries())
         row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
+      if (at > 0) drawLeftOut(indexes[at - 1] + 1, index - 1);
       x += LEFT_OUT;
     }
     svg.append(note(x + cellWidth / 2, top + 16, String(recording.number(index))));
@@ -262,6 +278,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
     if (recording.positions(node, time).last > indexes.at(-1))
       row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
   }
+  if (last > indexes.at(-1)) drawLeftOut(indexes.at(-1) + 1, last);
   if (hasQueues) drawNodeQueues(rows, recording, time, { width, rowTop });
   return rowTop(rows.length);
 }

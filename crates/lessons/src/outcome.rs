@@ -403,7 +403,7 @@ impl ClientNotes {
                 matches!(received, [one] if one.body == *body)
                     && self.received_by_second.is_empty(),
                 format!(
-                    "the first consumer received {}, and the second {}.",
+                    "one worker received {}, and the other one {}.",
                     listed(received),
                     listed(&self.received_by_second)
                 ),

@@ -156,6 +156,8 @@ function enqueue(action) {
 
 function append(step, keys) {
   const before = untilNow().step;
+  // The browser's Back button then returns to the later steps, which this one replaces.
+  if (!isAtEnd() && address === location.hash) history.pushState(null, "", address);
   const body = step.do === "send" ? { body: nextBody(before) } : {};
   return run({
     script: { ...state.script, ...keys, step: [...before, { ...step, ...body }] },
@@ -262,7 +264,9 @@ function drawButtons(parent, actions) {
       const isMore = at === basic.length;
       say(button, label, isMore ? "more" : at > basic.length ? "rare" : "");
       button.disabled = !isMore && !isAllowed(step, keys);
-      button.onclick = isMore ? toggleRare : () => enqueue(() => append(step, keys));
+      // The second click of a double click is no further step.
+      const act = ({ detail }) => (detail > 1 ? undefined : enqueue(() => append(step, keys)));
+      button.onclick = isMore ? toggleRare : act;
     },
   );
   if (focused?.disabled) parent.querySelector("button:enabled")?.focus({ preventScroll: true });
