@@ -16,7 +16,8 @@ prerequisites_of() {
     boto3 | clients) echo python openssl ;;
     node) echo node ;;
     functions | templates) echo python node ;;
-    console | pages) echo node chromium ;;
+    console) echo node chromium ;;
+    pages) echo node chromium openssl ;;
     sandbox) echo python node chromium firefox micromamba ;;
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;

@@ -39,7 +39,7 @@ describe("console", () => {
     await page.waitForFunction(() => document.querySelectorAll("#present .entry").length === 18);
     for (const zone of ["a", "b", "c"]) await present.getByText(`zone ${zone}`).waitFor({ state: "attached" });
     for (const health of await page.locator("#nodes tbody td:last-child").allTextContents()) assert.match(health, /^ok(, \d+ behind)?$/);
-    assert.match(await page.locator("#terms li").last().textContent(), /^n\d · term \d+ · \d+ s · when this page was opened$/);
+    assert.match(await page.locator("#terms li").last().textContent(), /^n\d · term \d+ · from [^·]+$/);
     await load;
     await close(page);
   });

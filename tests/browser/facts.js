@@ -52,6 +52,7 @@ describe("facts", () => {
     await page.keyboard.press("Enter");
     await page.getByText("99 of 299 messages contain it.").waitFor();
     await press(page, "Redrive all");
+    await press(page.getByRole("dialog"), "Redrive all");
     await page.getByText("0 of 0 messages contain it.").waitFor();
     assert.equal(await page.locator("#messages tbody tr").count(), 0);
     assert.equal(await cluster.count(QueueUrl), 299);
@@ -93,7 +94,7 @@ describe("facts", () => {
     for (const [id, result] of [
       ["published", "Got it"],
       ["published", "Not published: single.fifo dropped it as a duplicate"],
-      ["sent", "Dropped as a duplicate"],
+      ["sent", "the queue dropped it as a duplicate"],
     ]) {
       await fill(page.locator("#publish"), id);
       await press(page, "Publish");

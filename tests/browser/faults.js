@@ -4,6 +4,7 @@ const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");
 const { screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
+const { showsTheLoggedLeaders } = require("./leaders");
 
 describe("faults in the lab", () => {
   const cluster = clusterOfSuite();
@@ -35,6 +36,10 @@ describe("faults in the lab", () => {
     await cluster.sqs("DeleteQueue", { QueueUrl });
   });
 
+  test("the list of leaders has those of the nodes' logs, after a cut, a pause and a kill", async () => {
+    await showsTheLoggedLeaders(cluster, 3);
+  });
+
   test("the story of a message says that events may be missing while a node is down, and after its restart", async () => {
     const QueueUrl = await cluster.create("forgotten");
     const { MessageId } = await cluster.sqs("SendMessage", { QueueUrl, MessageBody: "m" });
@@ -45,7 +50,7 @@ describe("faults in the lab", () => {
     await page.getByText(`Events may be missing: no response from n${killed}.`).waitFor();
     const killedAt = Date.now();
     cluster.zonemq("fault", "heal");
-    await page.getByText(/^Events before .* may be missing\.$/).waitFor();
+    await page.getByText(`Events may be missing: n${killed} restarted`).waitFor();
     const story = await (await fetch(cluster.address(`/console/messages/${MessageId}`))).json();
     assert.ok(story.life_since_millis >= killedAt);
     await page.locator("#state .available").waitFor();

@@ -70,9 +70,11 @@ describe("tasks", () => {
     const page = await afterClicks("Queues", "audit", "order 1017", "Who else got it?");
     const row = (name) => page.locator("#subscriptions tr", { hasText: name });
     await row("billing")
-      .getByText("No: the attribute total does not match the filter policy")
+      .getByText(
+        "its filter rejected it, because the attribute total does not match the filter policy",
+      )
       .waitFor();
-    await row("shipping").getByText("Would get it").waitFor();
+    await row("shipping").getByText("Got it").waitFor();
     await cluster.close(page);
   });
 

@@ -43,9 +43,10 @@ describe("topics", () => {
     await page.getByText("It has reached 1 of 4 subscribers.").waitFor();
     const results = {
       audit: "Got it",
-      billing: "No: the attribute price does not match the filter policy",
-      mail: `No: the attribute ${HOSTILE} is missing`,
-      gone: "No: the queue does not exist",
+      billing:
+        "its filter rejected it, because the attribute price does not match the filter policy",
+      mail: `its filter rejected it, because the attribute ${HOSTILE} is missing`,
+      gone: "Not delivered to gone: the queue does not exist.",
     };
     for (const [name, result] of Object.entries(results))
       await row(name).getByText(result).waitFor();

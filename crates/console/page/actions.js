@@ -127,7 +127,11 @@ export class Actions {
     }
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
-      if (await this.run(dialog, attempt, problem)) dialog.close();
+      if (!(await this.run(dialog, attempt, problem))) return;
+      dialog.close();
+      // The button that has opened the dialog may be gone.
+      if (!document.activeElement.checkVisibility() || document.activeElement === document.body)
+        /** @type {HTMLElement} */ (this.place).focus();
     });
     document.body.append(dialog);
     dialog.showModal();

@@ -1,6 +1,7 @@
 // What is known of the cluster: the latest picture, and what followed from those before it.
 
 import { get, Poll } from "./requests.js";
+import { renewSession } from "./session.js";
 
 const FOLLOW_MILLIS = 500;
 
@@ -56,9 +57,12 @@ export const isSharded = () => groups().length > 1;
 export const replicaOf = (node, group) =>
   node?.seen?.replicas?.find((replica) => replica.group === group);
 
-// The latest term of a group.
-export const termOf = (group) =>
-  Math.max(0, ...cluster.picture.nodes.map((node) => replicaOf(node, group)?.term ?? 0));
+// The term that a node reports for its replica of a group.
+export const termAt = (id, group) =>
+  replicaOf(
+    cluster.picture.nodes.find((node) => node.id === id),
+    group,
+  )?.term;
 
 export const names = (ids) => ids.map((id) => `n${id}`).join(", ");
 
@@ -160,6 +164,8 @@ function connect() {
   // At the regional address another node answers at once, and the browser would wait for seconds.
   mine.addEventListener("error", () => {
     if (events !== mine) return;
+    // The browser gives up a stream by itself only if the node has answered with something else.
+    if (mine.readyState === EventSource.CLOSED) renewSession();
     mine.close();
     setTimeout(() => events === mine && connect(), cluster.connected ? 250 : 2000);
     cluster.connected = false;

@@ -25,7 +25,8 @@ export function say(node, text, classes) {
 
 // One child for each item, kept as long as the item's key stays: what has the focus keeps it.
 export function keep(parent, items, key, make, update) {
-  const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
+  const unused = new Set(parent.children);
+  const old = new Map([...unused].map((child) => [child.dataset.key, child]));
   const focused = document.activeElement;
   let place = parent.firstElementChild;
   for (const item of items) {
@@ -36,11 +37,12 @@ export function keep(parent, items, key, make, update) {
       child.dataset.key = name;
     }
     old.delete(name);
+    unused.delete(child);
     if (child === place) place = place.nextElementSibling;
     else parent.insertBefore(child, place);
     update(child, item);
   }
-  for (const gone of old.values()) gone.remove();
+  for (const gone of unused) gone.remove();
   // Moving an element takes the focus from it.
   if (focused !== document.activeElement && parent.contains(focused)) focused.focus({ preventScroll: true });
 }

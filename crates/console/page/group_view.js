@@ -17,11 +17,11 @@ import { drawLog } from "./log.js";
 import { drawPresent } from "./present.js";
 import { get, Poll } from "./requests.js";
 import { termsOf } from "./terms.js";
+import { clock } from "./times.js";
 
 // Under load a follower is always a little behind.
 const FAR_BEHIND = 1000;
 const LOGS_MILLIS = 200;
-const MOST_TERMS = 8;
 
 let shown = 0;
 // The nodes of a queue group, in the form that those of the cluster's own group have in the picture.
@@ -130,23 +130,18 @@ function drawLinks(nodes) {
   );
 }
 
-function drawTerms() {
-  const terms = termsOf(shown).slice(-MOST_TERMS);
+function drawTerms(nodes, leader) {
+  const rows = termsOf(shown, nodes).map(({ term, leader: id, since_millis: since, reason }) => ({
+    key: term,
+    parts: [`n${id}`, `term ${term}`, `from ${clock(since)}`, ...(reason ? [reason] : [])],
+  }));
+  const nobody = { key: "nobody", parts: ["Now no node leads a majority."] };
   keep(
     byId("terms"),
-    terms,
-    (term) => term.since,
+    leader === null ? [...rows, nobody] : rows,
+    ({ key }) => key,
     () => element("li"),
-    (item, term) => {
-      const next = terms[terms.indexOf(term) + 1]?.since ?? Date.now();
-      const seconds = Math.round((next - term.since) / 1000);
-      const who = term.leader === null ? "nobody" : `n${term.leader}`;
-      say(
-        item,
-        `${who} · term ${term.term} · ${seconds} s · ${term.reason}`,
-        term.leader === null ? "nobody" : "",
-      );
-    },
+    (item, row) => say(item, row.parts.join(" · "), row === nobody ? "nobody" : ""),
   );
 }
 
@@ -161,7 +156,7 @@ export function drawGroup() {
   drawNodes(nodes, group.members.voters);
   say(byId("voters"), commitRule(group.members.voters));
   drawLinks(nodes);
-  drawTerms();
+  drawTerms(nodes, group.leader);
   if (byId("log").open) drawLog(nodes);
   return true;
 }

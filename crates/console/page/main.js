@@ -4,7 +4,9 @@ import { cluster, follow, followAddress, isSharded, own, whenChanged } from "./c
 import { clusterView } from "./cluster_view.js";
 import { isCutOff, severity } from "./diagnosis.js";
 import { byId, say } from "./elements.js";
-import { noteTerms } from "./terms.js";
+import { Poll } from "./requests.js";
+import { isSignedOut, renewSession } from "./session.js";
+import { noteReasons } from "./terms.js";
 
 // In the order of the links. Each has `open(address)` and `draw()`, and is loaded when somebody looks at it.
 const VIEWS = {
@@ -26,6 +28,15 @@ const INSIDE = {
   replay: "cluster",
 };
 const SILENT_MILLIS = 3000;
+const SESSION_MILLIS = 3000;
+
+// An open stream outlasts its session, and some views make no other request.
+const session = new Poll(
+  SESSION_MILLIS,
+  renewSession,
+  () => {},
+  () => {},
+);
 
 let shown = "overview";
 let view = null;
@@ -45,6 +56,8 @@ async function choose() {
     link.ariaCurrent = link.getAttribute("href") === `#${shown}` ? "page" : null;
   followShown();
   const choice = ++choices;
+  // A browser does not load a script again that was once refused.
+  if (own()?.must_sign) await renewSession();
   const loaded = await VIEWS[name]();
   if (choice !== choices) return;
   // Its controls ignore input until its script has loaded.
@@ -62,6 +75,7 @@ function followShown() {
 
 function drawState() {
   const state = byId("state").firstElementChild;
+  if (isSignedOut()) return say(state, "Your session has ended.", "down");
   if (cluster.picture === null) return;
   if (!cluster.connected || performance.now() - heardAt > SILENT_MILLIS)
     return say(state, "The node does not respond: what you see is old.", "down");
@@ -74,6 +88,7 @@ function draw() {
   waits = false;
   drawState();
   if (cluster.picture === null) return;
+  if (own()?.must_sign) session.whenDue();
   if (isCutOff()) followAddress();
   for (const part of document.querySelectorAll("[data-changes]"))
     part.toggleAttribute("hidden", !own()?.faults_enabled);
@@ -111,7 +126,7 @@ addEventListener("keydown", (event) => {
 whenChanged(() => {
   if (cluster.connected) {
     heardAt = performance.now();
-    noteTerms();
+    noteReasons();
   }
   drawSoon();
 });

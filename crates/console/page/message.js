@@ -12,6 +12,7 @@ import { clock } from "./times.js";
 const LOOK_MILLIS = 1000;
 // How far back the nodes have recorded what they did.
 const REPLAY_MILLIS = 55_000;
+const BAD_EVENTS = ["failed", "attempt_failed", "dropped", "dead_letter"];
 
 let id = null;
 // The address of the queue beside it, and what the node has reported of that queue.
@@ -20,6 +21,8 @@ let queue = null;
 // The message with its content, and the queue that holds it: { name, region, account }.
 let message = null;
 let holder = null;
+// Whether it is the dead letter of a subscription, which has no source queue.
+let isOfSubscription = false;
 
 // JSON with a line for each member, and otherwise sign for sign as it was sent.
 function indented(text) {
@@ -48,6 +51,9 @@ function indented(text) {
 }
 
 function drawContent(now) {
+  // A button has removed the message, and goes with it. Its result is the next thing to read.
+  if (message === null && byId("message-content").contains(document.activeElement))
+    byId("message-said").focus();
   byId("message-content").hidden = message === null;
   if (message === null) return;
   const { body, body_is_truncated: isCut, body_bytes: bytes, topic_arn: topic } = message;
@@ -88,7 +94,7 @@ function drawLife(life, now, group) {
       {},
       element(
         "span",
-        { class: event.event === "failed" ? "bad" : "" },
+        { class: BAD_EVENTS.includes(event.event) ? "bad" : "" },
         visible(capitalized(event.says)),
       ),
       element("time", { class: "quiet" }, clock(event.at_millis)),
@@ -136,10 +142,18 @@ const isBesideItsQueue = () =>
   holder !== null && queue !== null && addressOfQueue(holder) === addressOfQueue(queue);
 
 // Where the message is, as parts of a sentence. With queue groups, each node knows only some of the queues.
-function whereabouts(traces, { life, nodes }) {
+function whereabouts(traces, { life, nodes, deliveries }) {
   const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
   const [copies, awaited] = [named("copies"), named("on_its_way_to")];
-  const way = awaited.length > 0 ? ` It is on its way to ${awaited.join(", ")}.` : "";
+  const those = (wanted) =>
+    deliveries.filter(({ outcome }) => outcome === wanted).map((it) => visible(it.subscriber.name));
+  const way = Object.entries({
+    "It is on its way to": awaited,
+    "It waits for": those("waiting"),
+    "Its outcome is not known for": those("unknown"),
+  })
+    .map(([words, names]) => (names.length > 0 ? ` ${words} ${names.join(", ")}.` : ""))
+    .join("");
   if (message !== null)
     return holder === null || queue === null || isBesideItsQueue()
       ? []
@@ -163,13 +177,10 @@ function whereabouts(traces, { life, nodes }) {
   ];
 }
 
-/** Each node has the events of the time in which it led, and keeps them only in memory.
- * @param {{ nodes: { id: number, trace: object | null }[], life_since_millis: number | null }} found */
-function missingEvents({ nodes, life_since_millis: since }) {
-  const silent = nodes.filter(({ trace }) => trace === null).map((node) => `n${node.id}`);
-  if (silent.length > 0) return `Events may be missing: no response from ${silent.join(", ")}.`;
-  return since === null ? "" : `Events before ${clock(since)} may be missing.`;
-}
+/** How far back the nodes would know of a message without events.
+ * @param {{ life: object[], life_since_millis: number | null }} found */
+const reachOf = ({ life, life_since_millis: since }) =>
+  life.length > 0 || since === null ? "" : `Events before ${clock(since)} may be missing.`;
 
 function show(found) {
   const traces = found.nodes.map((node) => node.trace).filter((trace) => trace !== null);
@@ -183,7 +194,8 @@ function show(found) {
   byId("found").className = "";
   drawContent(now);
   drawLife(found.life, now, (message ?? traces.find((trace) => trace.entry !== null))?.group);
-  say(byId("life-reach"), missingEvents(found));
+  say(byId("life-reach"), found.missing ?? reachOf(found));
+  isOfSubscription = found.life.some((it) => it.is_dead_letter);
   drawFacts(byId("holders"), found.nodes.map(onNode));
 }
 
@@ -230,7 +242,7 @@ const actions = new Actions(byId("message-said"), {
 });
 const redrive = button("Redrive", () => actions.run("redrive", () => redriveMessages(queue, [id])));
 const edit = button("Edit and send", () =>
-  actions.run("edit", () => askToEdit(actions, queue, message)),
+  actions.run("edit", () => askToEdit(actions, queue, message, isOfSubscription)),
 );
 const remove = button("Delete", () => askToDelete(actions, queue, [id]), "danger");
 byId("show-envelope").addEventListener("change", () => trace.now());

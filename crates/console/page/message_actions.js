@@ -98,7 +98,7 @@ const hasLeft = ({ name }) =>
   `The original has left ${name} meanwhile. If it was redriven, consumers get both it and the copy.`;
 
 // Sends a changed copy, which is a new message: a dead letter to its source queue, and any other to its own queue.
-export async function askToEdit(actions, queue, message) {
+export async function askToEdit(actions, queue, message, isOfSubscription) {
   const target = { ...queue, name: message.dead_letter_source ?? queue.name };
   const fields = new MessageFields({ isFifo: queue.fifo, message: await whole(message) });
   const deletes = element("input", { type: "checkbox", checked: true });
@@ -108,6 +108,10 @@ export async function askToEdit(actions, queue, message) {
     notes.push("A consumer has it now, and may process it as well.");
   if (message.envelope !== undefined)
     notes.push("The copy has the envelope of the original, but no signature.");
+  if (isOfSubscription && message.dead_letter_source === null)
+    notes.push(
+      `This is the dead letter of a subscription, so the copy stays in ${queue.name}. To reach the subscriber, publish to its topic.`,
+    );
   let isWarned = false;
   async function work() {
     if (!isWarned && (await traceOf(message.id)).message?.queue_arn !== queue.arn) {

@@ -5,6 +5,8 @@ import { element } from "./elements.js";
 import { randomId } from "./sqs.js";
 
 const TYPES = ["String", "Number", "Binary"];
+const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+const NO_BASE64 = "Write a Binary value in base64, such as aGVsbG8= for “hello”.";
 
 // A text area ends all lines with LF. An unedited text is sent as it was, and an edited one with CRLF if that is how
 // most of its lines ended.
@@ -72,9 +74,23 @@ export class MessageFields {
       value,
     );
     const read = () => [name.value, type.value, text.read()];
+    const problem = element("p", { class: "bad", role: "status", hidden: true }, NO_BASE64);
+    // The sentence appears when the field is left, and goes as soon as the value is right.
+    const check = (event) => {
+      const isWrong = type.value.startsWith("Binary") && !BASE64.test(text.area.value);
+      text.area.setCustomValidity(isWrong ? NO_BASE64 : "");
+      if (!isWrong || event.type === "change") problem.hidden = !isWrong;
+    };
+    // The browser would cover the sentence with a bubble that says the same.
+    text.area.addEventListener("invalid", (event) => {
+      if (!text.area.validity.customError) return;
+      event.preventDefault();
+      problem.hidden = false;
+      text.area.focus();
+    });
     const row = element(
       "div",
-      { class: "attribute" },
+      { class: "attribute", input: check, change: check },
       name,
       type,
       text.area,
@@ -87,6 +103,7 @@ export class MessageFields {
         },
         "plain",
       ),
+      problem,
     );
     this.#attributes.add(read);
     this.#list.append(row);

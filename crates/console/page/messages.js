@@ -25,6 +25,15 @@ let last = null;
 // A search that continues in the dead-letter queue.
 let continued = "";
 
+// How many messages the shown search has found; null without a search.
+let matches = null;
+
+/** A sentence about the search that hides messages of the queue, or null if there is none. */
+export const shownSearch = () =>
+  search === ""
+    ? null
+    : `Your search ${matches === null ? "is still running" : `has found ${matches.toLocaleString("en")}`}`;
+
 const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
 // Empty for a message that is available.
@@ -74,7 +83,12 @@ function searchResult({ matching, messages, is_complete: isComplete }) {
 
 function drawPage(page) {
   const { messages, more, tally, now_millis: now } = page;
-  last = page.last;
+  [last, matches] = [page.last, search === "" ? null : tally.matching];
+  byId("choose-matches").hidden = !matches || !own()?.faults_enabled;
+  say(
+    byId("choose-matches"),
+    matches > messages.length ? `Select these ${messages.length}` : "Select the matches",
+  );
   const count =
     search !== ""
       ? searchResult(tally)
@@ -132,10 +146,11 @@ export const lookAgain = () => queue !== null && page.now();
 export const queueActions = new Actions(byId("queue-said"), { refresh: lookAgain });
 
 export function showMessages(of) {
-  [queue, search, continued, after, last] = [of, continued, "", null, null];
+  [queue, search, continued, after, last, matches] = [of, continued, "", null, null, null];
   byId("message-search").elements.text.value = search;
   table.tBodies[0].replaceChildren();
   table.hidden = true;
+  byId("choose-matches").hidden = true;
   showGroups(undefined, 0);
   say(byId("messages-said"), "Looking …", "");
   lookAgain();
@@ -167,12 +182,21 @@ export function drawMessages(latest) {
 }
 
 function turnTo(place) {
-  after = place;
+  [after, matches] = [place, null];
   lookAgain();
 }
 
-byId("choose-all").addEventListener("click", ({ target }) => {
-  for (const box of table.tBodies[0].querySelectorAll("input")) box.checked = target.checked;
+/** @param {boolean} isChosen */
+function chooseAll(isChosen) {
+  for (const box of table.tBodies[0].querySelectorAll("input")) box.checked = isChosen;
+}
+
+byId("choose-all").addEventListener("click", ({ target }) => chooseAll(target.checked));
+byId("choose-matches").addEventListener("click", () => {
+  chooseAll(true);
+  // The buttons for a selection stand above the list.
+  byId("chosen-actions").hidden = false;
+  byId("chosen-actions").querySelector("button:not([hidden])").focus();
 });
 table.tBodies[0].addEventListener("click", ({ target }) => {
   if (target.matches("td:not(:first-child)")) target.parentElement.querySelector("a").click();

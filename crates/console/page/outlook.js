@@ -1,6 +1,6 @@
 // What should follow from a fault, as the node predicts it, and what has followed.
 
-import { allFaults, cluster, groups, isSharded, leader, stops, termOf, votes } from "./cluster.js";
+import { allFaults, cluster, groups, isSharded, leader, stops, termAt, votes } from "./cluster.js";
 import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
 import { query } from "./requests.js";
@@ -92,7 +92,8 @@ function difference(before, after) {
 }
 
 // Who leads each group now.
-export const leaders = () => groups().map(({ group, leader: id }) => ({ id, term: termOf(group) }));
+export const leaders = () =>
+  groups().map(({ group, leader: id }) => ({ id, term: termAt(id, group) }));
 
 // The diagnosis, with the queues that are unavailable.
 export function availability() {

@@ -6,9 +6,11 @@ import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { askForFunctions, troubleOf } from "./functions.js";
 import { linkTo, queueOfArn } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
-import { duration, rate } from "./times.js";
+import { clock, duration, rate } from "./times.js";
 
 const LOOK_MILLIS = 1000;
+// Figures count as old if no response has renewed them for this long.
+const OLD_MILLIS = 3000;
 const TYPING_MILLIS = 150;
 const PAGE = 50;
 const MOST_NAMES = 3;
@@ -36,6 +38,8 @@ const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer
  */
 
 let limit = PAGE;
+// When the shown figures have arrived.
+let shownAt = null;
 
 /** @param {number} number */
 const count = (number) => number.toLocaleString("en");
@@ -210,7 +214,9 @@ function show({ queues, topics, functions, search }) {
   const incomplete = queues.incomplete ?? topics.incomplete;
   const isEmpty = queues.all + topics.topics.length === 0;
   const size = `${counted(queues.all, "queue")}, ${topics.more_topics ? "the first " : ""}${counted(topics.topics.length, "topic")}`;
-  say(byId("overview-size"), isEmpty ? "" : size);
+  say(byId("overview-size"), isEmpty ? "" : size, "quiet");
+  shownAt = Date.now();
+  byId("flows").classList.remove("old");
   byId("overview-search").hidden = isEmpty;
   // A node without a leader may not know its queues yet.
   byId("first-message").hidden = !isEmpty || incomplete !== undefined || severity() === "down";
@@ -246,6 +252,10 @@ const table = new Poll(LOOK_MILLIS, ask, show, (error) =>
 
 function draw() {
   table.whenDue();
+  if (shownAt !== null && Date.now() - shownAt > OLD_MILLIS) {
+    say(byId("overview-size"), `Old figures, from ${clock(shownAt)}`, "warn");
+    byId("flows").classList.add("old");
+  }
   // The header tells of an outage that clients do not notice.
   byId("overview-outage").hidden = severity() !== "down";
   if (severity() === "down") drawDiagnosis(byId("overview-outage"));

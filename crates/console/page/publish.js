@@ -1,7 +1,6 @@
 // Publishes a message to a topic, or only tests its filter policies, and finds out who gets the message and why.
 
 import { sentence } from "./diagnosis.js";
-import { hasDuplicate, traceOf } from "./message_actions.js";
 import { valueName } from "./message_fields.js";
 import { pathOf, queueOfArn } from "./queue_address.js";
 import { get, query } from "./requests.js";
@@ -18,26 +17,28 @@ const gets = (words) => ({ words, outcome: "gets" });
 /** @type {(words: string) => Delivery} */
 const misses = (words) => ({ words, outcome: "misses" });
 
+/** @type {(words: string) => Delivery} */
+const waits = (words) => ({ words, outcome: "waits" });
+
 const isMissing = (arn) =>
   get(pathOf(queueOfArn(arn))).then(
     () => false,
     ({ status }) => status === 404,
   );
 
-// The delivery for the id of each subscription. `ofMatch` gives it for one whose filter policy matches.
-async function results({ account, region, name, subscribers }, { body, attributes }, ofMatch) {
+// What each subscription would do with a message now, by its id.
+export async function test({ account, region, name, subscribers }, { body, attributes }) {
   const { recipients, omissions } = await query("/admin/topics/recipients", {
     topic: { account, region, name },
     message: body,
     attributes: Object.fromEntries(attributes.map(([key, ...typed]) => [key, typed])),
   });
-  const resultOf = async (subscriber) => {
-    const { id, queue_arn: arn } = subscriber;
+  const resultOf = async ({ id, queue_arn: arn }) => {
     if (id in omissions || !recipients.includes(id))
       return [id, misses(`No: ${omissions[id] ?? "the message does not match the filter policy"}`)];
     if (arn !== undefined && (await isMissing(arn)))
       return [id, misses("No: the queue does not exist")];
-    return [id, ofMatch(subscriber)];
+    return [id, gets("Would get it now")];
   };
   const all = [];
   while (all.length < subscribers.length) {
@@ -46,8 +47,6 @@ async function results({ account, region, name, subscribers }, { body, attribute
   }
   return new Map(all);
 }
-
-export const test = (topic, message) => results(topic, message, () => gets("Would get it"));
 
 // Resolves with the id of the message.
 export async function publish(topic, { body, attributes, subject, group, deduplicationId }) {
@@ -70,19 +69,20 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
   return read("MessageId");
 }
 
-// The deliveries of a message that was published with this id, or null if the topic has dropped it as a duplicate. A queue
-// has got it only if a node knows of its copy.
-export async function deliveries(topic, message, id) {
-  const { life, nodes } = await traceOf(id);
-  if (hasDuplicate(life)) return null;
-  const isAwaitedBy = (name) => nodes.some(({ trace }) => trace?.on_its_way_to?.includes(name));
-  return results(topic, message, ({ protocol, endpoint, queue_arn: arn }) => {
-    if (protocol !== "sqs") return gets("Queued for the endpoint");
-    const own = life.find((it) => it.queue_arn === arn && !it.is_dead_letter);
-    if (own?.event === "copied") return gets("Got it");
-    if (own?.event === "duplicate") return misses("Dropped as a duplicate");
-    if (own?.event === "not_copied") return misses(sentence(own.says));
-    if (isAwaitedBy(endpoint)) return { words: "On its way", outcome: "waits" };
-    return misses("Matches, but no node that responds knows of its copy");
-  });
+/** @type {(stated: { outcome: string, says: string }) => Delivery} */
+function inWords({ outcome, says }) {
+  if (outcome === "delivered") return gets("Got it");
+  if (["waiting", "accepted"].includes(outcome)) return waits(`On its way: ${says}.`);
+  return misses(sentence(says));
+}
+
+// What the nodes state about a published message for each subscriber of that time, by the id of its subscription. One that
+// has unsubscribed since has another key.
+export function deliveries({ subscribers }, { deliveries: stated, nodes }) {
+  const ids = new Map(subscribers.map(({ id, queue_arn: arn }) => [arn ?? id, id]));
+  const found = new Map(stated.map((it, at) => [ids.get(it.subscriber.id) ?? at, inWords(it)]));
+  const awaited = nodes.flatMap(({ trace }) => trace?.on_its_way_to ?? []);
+  for (const { id, endpoint } of subscribers)
+    if (!found.has(id) && awaited.includes(endpoint)) found.set(id, waits("On its way"));
+  return found;
 }

@@ -26,6 +26,14 @@ let queue = null;
 // Its URL as clients get it, once it was asked for.
 let url = null;
 let tab = "messages-tab";
+// The address of a queue that was just created, whose Send button gets the focus.
+let created = null;
+
+/** @param {string} name */
+export function openCreated(name) {
+  created = name;
+  location.hash = `queue=${name}`;
+}
 
 export const shownQueue = () => queue;
 
@@ -224,6 +232,10 @@ export function drawQueue() {
   const places = (queue.partitions ?? [queue]).map(({ group }) => group);
   const working = places.find((group) => !isOut(group));
   byId("send").disabled = drawOutage(byId("queue-outage"), working ?? queue.group);
+  if (created === address) {
+    created = null;
+    byId("send").focus();
+  }
   drawUrl(isOut(queue.group));
   drawFunctions(queue);
   // A move task needs all partitions.

@@ -4,7 +4,14 @@ import { Actions } from "./actions.js";
 import { field } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
 import { drawMessage, showMessage } from "./message.js";
-import { countOf, drawQueue, partitionOutage, shownQueue, showQueue } from "./queue.js";
+import {
+  countOf,
+  drawQueue,
+  openCreated,
+  partitionOutage,
+  shownQueue,
+  showQueue,
+} from "./queue.js";
 import { addressOfQueue, distinction, linkTo } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
@@ -132,7 +139,7 @@ byId("new-queue").addEventListener("click", () =>
         QueueName: name,
         Attributes: name.endsWith(".fifo") ? { FifoQueue: "true" } : {},
       });
-      location.hash = `queue=${name}`;
+      openCreated(name);
       return undefined;
     },
   ),

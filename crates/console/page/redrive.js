@@ -3,13 +3,14 @@
 import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
 import { byId, say } from "./elements.js";
-import { lookAgain } from "./messages.js";
+import { lookAgain, shownSearch } from "./messages.js";
 import { Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
 
 const LOOK_MILLIS = 500;
 
 let source = null;
+let available = 0;
 // The latest task of the queue: undefined until it is known, null if there is none.
 let task;
 // Whether it was seen running: how an old task ended is no news.
@@ -48,7 +49,7 @@ export function showRedrive() {
 }
 
 export function drawRedrive(queue, isDown) {
-  source = queue.arn;
+  [source, available] = [queue.arn, queue.visible];
   const [has, runs] = [queue.dead_letter_sources.length > 0, task?.Status === "RUNNING"];
   byId("redrive-start").hidden = !has || runs;
   byId("redrive-start").disabled = isDown || queue.visible === 0;
@@ -56,17 +57,27 @@ export function drawRedrive(queue, isDown) {
   if (has && !isDown && own()?.faults_enabled && (task === undefined || runs)) poll.whenDue();
 }
 
-const change = (operation, parameters) =>
-  actions.run(operation, async (isCurrent) => {
-    await sqs(operation, parameters);
-    if (isCurrent()) [task, isNews] = [undefined, true];
-    poll.reset();
-    return undefined;
-  });
+/** @type {(operation: string, parameters: object) => Promise<undefined>} */
+async function change(operation, parameters) {
+  const of = source;
+  await sqs(operation, parameters);
+  if (of === source) [task, isNews] = [undefined, true];
+  poll.reset();
+  return undefined;
+}
 
-byId("redrive-start").addEventListener("click", () =>
-  change("StartMessageMoveTask", { SourceArn: source }),
-);
+byId("redrive-start").addEventListener("click", () => {
+  const [SourceArn, search] = [source, shownSearch()];
+  const start = () => change("StartMessageMoveTask", { SourceArn });
+  if (search === null) actions.run("start", start);
+  else
+    actions.confirm(
+      `Redrive all ${available.toLocaleString("en")} messages?`,
+      `${search}, but this moves the others too. To move only the matches, select them, and press Redrive selected.`,
+      "Redrive all",
+      start,
+    );
+});
 byId("redrive-cancel").addEventListener("click", () =>
-  change("CancelMessageMoveTask", { TaskHandle: task.TaskHandle }),
+  actions.run("cancel", () => change("CancelMessageMoveTask", { TaskHandle: task.TaskHandle })),
 );

@@ -1,5 +1,7 @@
 // Requests to the node.
 
+import { renewSession } from "./session.js";
+
 // Longer than a node tries to reach a leader.
 const TIMEOUT_MILLIS = 30_000;
 
@@ -22,6 +24,11 @@ export async function request(path, options = {}) {
     throw new Uncertain("the node has not responded.");
   }
   if (status < 300) return body;
+  if (status === 403 && (await renewSession())) {
+    // Hours may have passed, so a change must be asked for again.
+    if (changes) throw new Error("Nothing was done, because the session had ended. Try again.");
+    return request(path, options);
+  }
   const reason = reasonIn(await body.text()) || `status ${status}`;
   throw Object.assign(status >= 500 ? new Uncertain(reason) : new Error(reason), { status });
 }

@@ -1,6 +1,6 @@
 // The settings of a queue that people change most, dead letters among them.
 
-import { byId } from "./elements.js";
+import { byId, element } from "./elements.js";
 import { pathOf } from "./queue_address.js";
 import { get } from "./requests.js";
 import { addressOf, sqs } from "./sqs.js";
@@ -65,5 +65,9 @@ export async function saveSettings(queue) {
   if (Object.keys(Attributes).length > 0)
     await sqs("SetQueueAttributes", { QueueUrl: addressOf(queue), Attributes });
   await fill(queue);
-  return `The settings of ${queue.name} are saved.`;
+  const saved = `The settings of ${queue.name} are saved.`;
+  // The API accepts such a policy, and ignores it.
+  if (target !== queue.name) return saved;
+  const warning = " A queue cannot be its own dead-letter queue, so no message will be moved.";
+  return [saved, element("span", { class: "warn" }, warning)];
 }

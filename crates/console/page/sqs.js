@@ -1,14 +1,13 @@
 // Asks the node as any client of SQS and SNS does.
 
-import { own } from "./cluster.js";
 import { postOf, request } from "./requests.js";
-
-const LOG_IN = "If this page is not logged in, `zonemq console` prints a link for it.";
 
 /** @param {string} text */
 function messageIn(text) {
   try {
-    return JSON.parse(text).message ?? text;
+    // AWS spells it both ways, depending on the error.
+    const { message, Message } = JSON.parse(text);
+    return message ?? Message ?? text;
   } catch {
     return text.trim();
   }
@@ -16,12 +15,7 @@ function messageIn(text) {
 
 /** @type {(operation: string, options: Parameters<typeof request>[1]) => Promise<Response>} */
 const call = (operation, options) =>
-  request("/", { method: "POST", changes: !/^(Get|List)/.test(operation), ...options }).catch(
-    (error) => {
-      if (error.status === 403 && own()?.must_sign) error.message += ` ${LOG_IN}`;
-      throw error;
-    },
-  );
+  request("/", { method: "POST", changes: !/^(Get|List)/.test(operation), ...options });
 
 /** @param {string} operation */
 const headersOf = (operation) => ({

@@ -1,19 +1,23 @@
-// Who led when, and why that changed, as far as it can be told from what the page has seen.
+// Who led which term, as the nodes state it. The page adds only the faults that it saw when a term began.
 
-import { cluster, faults, groups, link, termOf } from "./cluster.js";
+import { cluster, faults, groups, link, stops, termAt } from "./cluster.js";
 
-const TERMS = 60;
+const MOST_TERMS = 8;
 
-// For each group: { term, leader, since, reason } one after the other.
-const ofGroups = [];
+/** @typedef {{ term: number, leader: number, since_millis: number }} LedTerm */
 
-export const termsOf = (group) => ofGroups[group] ?? [];
+/** @type {Map<number, string>[]} For each group: why its latest terms began, if the page was open then. */
+const reasons = [];
+/** @type {{ term: number, leader: number }[]} The latest leader of each group. */
+const latest = [];
 
-// Why a node leads no more.
+// The fault that has hit a former leader, if there is one.
 function reason(old) {
   const { nodes } = cluster.picture;
   const node = nodes.find(({ id }) => id === old);
   const name = `n${old}`;
+  const stop = stops().find((it) => it.nodes.includes(old));
+  if (stop !== undefined) return `${name} was ${stop.how}`;
   if (node === undefined || node.seen === null) return `${name} does not answer`;
   const others = nodes.map(({ id }) => id).filter((id) => id !== old);
   const broken = (state) => others.filter((id) => link(old, id).state === state);
@@ -23,27 +27,29 @@ function reason(old) {
   const slow = faults().some(({ effects }) =>
     effects.some((effect) => effect.on === "disk" && effect.node === old),
   );
-  if (slow) return `the disk of ${name} was slow`;
-  return `${name} handed over, began anew, or was not heard in time`;
+  return slow ? `the disk of ${name} was slow` : undefined;
 }
 
-export function noteTerms() {
+// Notes what has happened to the old leader of each group that has a new one.
+export function noteReasons() {
   for (const { group, leader } of groups()) {
-    ofGroups[group] ??= [];
-    note(ofGroups[group], leader, termOf(group));
+    const [before, term] = [latest[group], termAt(leader, group)];
+    if (term === undefined || term <= before?.term) continue;
+    latest[group] = { term, leader };
+    if (before === undefined || before.leader === leader) continue;
+    const earlier = [...(reasons[group] ?? [])].slice(1 - MOST_TERMS);
+    reasons[group] = new Map([...earlier, [term, reason(before.leader)]]);
   }
 }
 
-function note(terms, id, term) {
-  const last = terms.at(-1);
-  if (last !== undefined && last.term === term && last.leader === id) return;
-  const before = terms.findLast((past) => past.leader !== null);
-  const why =
-    last === undefined
-      ? "when this page was opened"
-      : before === undefined || before.leader === id
-        ? "elected"
-        : reason(before.leader);
-  terms.push({ term, leader: id, since: Date.now(), reason: why });
-  if (terms.length > TERMS) terms.shift();
+/** The latest terms of a group that these nodes know, in order. A term began when the first of them heard of its leader.
+ * @type {(group: number, nodes: Record<string, any>[]) => (LedTerm & { reason?: string })[]} */
+export function termsOf(group, nodes) {
+  /** @type {LedTerm[]} */
+  const stated = nodes.flatMap(({ seen }) => seen?.log?.terms ?? []);
+  return stated
+    .sort((a, b) => a.term - b.term || a.since_millis - b.since_millis)
+    .filter(({ term }, at) => term !== stated[at - 1]?.term)
+    .slice(-MOST_TERMS)
+    .map((it) => ({ ...it, reason: reasons[group]?.get(it.term) }));
 }

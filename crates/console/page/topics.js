@@ -5,15 +5,17 @@ import { own } from "./cluster.js";
 import { button, copyButton, field } from "./controls.js";
 import { drawOutage, sentence } from "./diagnosis.js";
 import { byId, cells, element, keep, say, visible } from "./elements.js";
-import { traceOf, whole } from "./message_actions.js";
+import { hasDuplicate, traceOf, whole } from "./message_actions.js";
 import { MessageFields } from "./message_fields.js";
 import { deliveries, publish, test } from "./publish.js";
 import { distinction, linkTo, pathOf, queueOfArn, queueOfUrl } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
-import { rate } from "./times.js";
+import { clock, rate } from "./times.js";
 
 const LOOK_MILLIS = 1000;
+// Another queue group may report its copies this long after a publish.
+const REPORTED_MILLIS = 5000;
 
 let page = null;
 // The ARN in the address, and the id of a message whose recipients it asks for.
@@ -25,6 +27,10 @@ let fields = null;
 let results = new Map();
 // Whether the results are those of a test, which hold only for the fields as they were.
 let isTested = false;
+// The published message whose results may still change: { id, since, summary }, where `summary` is in the page.
+let followed = null;
+// The ARN of a topic that was just created, whose next step gets the focus.
+let created = null;
 
 const list = new Poll(
   LOOK_MILLIS,
@@ -35,9 +41,16 @@ const list = new Poll(
   },
   (error) => say(byId("topics-said"), error.message, "bad"),
 );
+const story = new Poll(
+  LOOK_MILLIS,
+  () => traceOf(followed.id),
+  showStory,
+  (error) => say(followed.summary, `Its recipients are not known: ${error.message}`),
+);
 const actions = new Actions(byId("topic-said"), {
   outdate() {
-    [results, isTested] = [new Map(), false];
+    [results, isTested, followed] = [new Map(), false, null];
+    story.reset();
   },
   refresh: () => list.now(),
 });
@@ -147,7 +160,7 @@ function drawRow(row, subscriber) {
     subscriber.reason ? visible(sentence(subscriber.reason)) : "",
     subscriber.needs_attention ? "why warn" : "quiet",
   );
-  const { words, outcome } = results.get(id) ?? { words: "" };
+  const { words, outcome } = results.get(id) ?? { words: "No record", outcome: undefined };
   say(
     tag,
     pending ? "pending confirmation" : waiting > 0 ? `${waiting} to deliver` : "",
@@ -166,7 +179,7 @@ function drawRow(row, subscriber) {
     { text: countOf(subscriber.delivered), class: "number" },
     { text: countOf(subscriber.filtered), class: "number" },
     { text: countOf(subscriber.dropped), class: subscriber.dropped > 0 ? "number bad" : "number" },
-    { text: visible(words), class: outcome === "misses" ? "warn" : "good" },
+    { text: visible(words), class: { gets: "good", misses: "warn" }[outcome] ?? "quiet" },
     null,
   ]);
   row.cells[5].hidden = results.size === 0;
@@ -180,6 +193,25 @@ function showResults(found, isCurrent) {
   const reached = `${count("gets")} of ${found.size} subscribers`;
   return count("waits") === 0 ? reached : `${reached}, and is on its way to ${count("waits")} more`;
 }
+
+function showStory(found) {
+  const { since, summary } = followed;
+  const reached = showResults(deliveries(topic, found), () => true);
+  say(summary, `It has reached ${reached}. ${found.missing ?? ""}`.trim());
+  const isOpen = [...results.values()].some(({ outcome }) => outcome === "waits");
+  if (!isOpen && found.missing === null && performance.now() - since > REPORTED_MILLIS)
+    followed = null;
+}
+
+// Shows what becomes of a published message, beginning with what was found. Returns the sentence that sums it up.
+function follow(id, found) {
+  const summary = element("span");
+  followed = { id, since: performance.now(), summary };
+  if (found !== undefined) showStory(found);
+  return summary;
+}
+
+const linkToMessage = (id) => element("a", { class: "mono", href: `#message=${id}` }, id);
 
 /** @param {() => boolean} isCurrent */
 async function testFields(isCurrent) {
@@ -201,16 +233,21 @@ function showForm(message) {
   byId("publish").replaceChildren(...fields.parts, element("div", { class: "row" }, ...buttons));
 }
 
-// Tests a message of a queue against the filter policies as they are now.
-function testMessage(id) {
+// Shows who got the message of which this is a copy. If its events are gone, tests the subscriptions as they are now.
+function showRecipients(id) {
   actions.run(id, async (isCurrent) => {
-    const { message } = await traceOf(id);
-    if (message === null) return "No queue holds this message any more.";
-    const content = await whole(message);
+    const { message, life } = await traceOf(id);
+    const original = life.find((it) => it.event === "sent")?.other_id;
+    const [content, found] = await Promise.all([
+      message && whole(message),
+      original && traceOf(original),
+    ]);
     if (!isCurrent()) return "";
-    showForm(content);
-    const reach = await testFields(isCurrent);
-    return `With the subscriptions as they are now, ${reach} would get this message.`;
+    if (content !== null) showForm(content);
+    if (found?.life[0]?.event === "published")
+      return ["It was published as ", linkToMessage(original), ". ", follow(original, found)];
+    if (content === null) return "No queue holds this message any more.";
+    return `The nodes no longer know who got it. ${await testFields(isCurrent)} would get it now.`;
   });
 }
 
@@ -230,17 +267,29 @@ function draw() {
     showForm();
     scrollTo(0, 0);
   }
-  if (asked !== null) testMessage(asked);
+  if (asked !== null) showRecipients(asked);
   asked = null;
   say(byId("topic-title"), topic.name);
   say(byId("topic-arn"), topic.arn);
   const [perSecond, published] = byId("topic-counts").querySelectorAll("dd");
   say(perSecond, topic.published === undefined ? "–" : rate(topic.published_per_second));
   say(published, countOf(topic.published));
+  const since = topic.counted_since_millis;
+  say(
+    byId("topic-counted"),
+    since
+      ? `Totals count what the current leader has seen while it led, since ${clock(since)}.`
+      : "",
+  );
+  if (followed !== null) story.whenDue();
   say(byId("contract"), ...contractOf(topic));
   const isDown = drawOutage(byId("topic-outage"), topic.group);
   for (const id of ["subscribe", "publish-now"])
     byId(id).disabled = isDown || !own()?.faults_enabled;
+  if (created === topic.arn) {
+    created = null;
+    byId("subscribe").focus();
+  }
   byId("delivery-head").hidden = results.size === 0;
   keep(
     byId("subscriptions").tBodies[0],
@@ -319,7 +368,8 @@ byId("new-topic").addEventListener("click", () =>
       const fifo = { "Attributes.entry.1.key": "FifoTopic", "Attributes.entry.1.value": "true" };
       const read = await sns("CreateTopic", { Name, ...(Name.endsWith(".fifo") && fifo) });
       await list.now();
-      location.hash = `topic=${read("TopicArn")}`;
+      created = read("TopicArn");
+      location.hash = `topic=${created}`;
       return "";
     },
   ),
@@ -331,17 +381,14 @@ byId("publish").addEventListener("submit", (event) => {
     const [message, ownId] = [form.read(), form.newId];
     const id = await publish(to, message);
     form.renew();
-    const link = element("a", { class: "mono", href: `#message=${id}` }, id);
-    return deliveries(to, message, id).then(
-      (found) => {
-        if (found !== null)
-          return ["Published as ", link, `. It has reached ${showResults(found, isCurrent)}.`];
-        return message.deduplicationId === ownId
-          ? ["The earlier attempt was published, as ", link, "."]
-          : [`Not published: ${to.name} dropped it as a duplicate of `, link, "."];
-      },
-      (error) => ["Published as ", link, `. Its recipients are not known: ${error.message}`],
-    );
+    const link = linkToMessage(id);
+    // After a failure, the next request for the story tries again.
+    const found = await traceOf(id).catch(() => undefined);
+    if (!hasDuplicate(found?.life ?? []))
+      return isCurrent() ? ["Published as ", link, ". ", follow(id, found)] : "";
+    return message.deduplicationId === ownId
+      ? ["The earlier attempt was published, as ", link, "."]
+      : [`Not published: ${to.name} dropped it as a duplicate of `, link, "."];
   });
 });
 byId("publish").addEventListener("input", () => isTested && actions.clear());

@@ -34,7 +34,7 @@ const PARTS: &[(&str, &str)] = parts! {
     "lab_faults.js" "learn.js" "lesson.css" "lesson.js" "lesson_calls.js" "live_lesson.js" "load.js" "load_chart.js" "log.js" "log_grid.js"
     "main.js" "map.js" "message.js" "message_actions.js" "message_fields.js" "messages.js" "moments.js" "outlook.js" "overview.js"
     "player.js" "present.js" "publish.js" "question.js" "queue.js" "queue_address.js" "queue_stage.js" "queue_story.js" "queues.css" "queues.js"
-    "recorded_lesson.js" "recording.js" "redrive.js" "replay.js" "requests.js" "scratch_queues.js" "settings.js"
+    "recorded_lesson.js" "recording.js" "redrive.js" "replay.js" "requests.js" "scratch_queues.js" "session.js" "settings.js"
     "sqs.js" "stage.css" "stage.js" "stage_layout.js" "terms.js" "times.js" "topics.js" "verdict.js"
 };
 
