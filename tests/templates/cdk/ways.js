@@ -19,12 +19,16 @@ const { HttpSqsIntegration } = cdk.aws_apigatewayv2_integrations;
 const integration = new HttpSqsIntegration("Send", { queue: orders, parameterMapping });
 api.addRoutes({ path: "/orders", methods: [apis.HttpMethod.POST], integration });
 
-const role = new iam.Role(stack, "Role", { assumedBy: new iam.ServicePrincipal("pipes.amazonaws.com") });
+const role = new iam.Role(stack, "Role", {
+  assumedBy: new iam.ServicePrincipal("pipes.amazonaws.com"),
+});
 const order = '{"item": <$.body.item>, "group": <$.attributes.MessageGroupId>, "price": 50}';
 new cdk.aws_pipes.CfnPipe(stack, "Pipe", {
   roleArn: role.roleArn,
   source: orders.queueArn,
-  sourceParameters: { filterCriteria: { filters: [{ pattern: '{"body": {"item": [{"exists": true}]}}' }] } },
+  sourceParameters: {
+    filterCriteria: { filters: [{ pattern: '{"body": {"item": [{"exists": true}]}}' }] },
+  },
   target: done.queueArn,
   targetParameters: { inputTemplate: `{"order": ${order}, "release": ${release}}` },
 });
