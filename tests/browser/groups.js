@@ -76,6 +76,8 @@ describe("queue groups", () => {
     cluster.zonemq("send", queues[group - 1], "one");
     await page.locator("#present .command", { hasText: "send" }).nth(2).waitFor();
     assert.deepEqual(await page.locator("#nodes tbody td:first-child").allTextContents(), names);
+    const { leader } = cluster.status().diagnosis.groups[group];
+    await page.locator("#terms li:last-child", { hasText: `n${leader} · term` }).waitFor();
     await page.getByRole("button", { name: "Replay the last 10 seconds" }).click();
     await page
       .locator("#replay li", { hasText: /appends entry \d+ to its log: send/ })

@@ -46,7 +46,7 @@ describe("topics", () => {
       billing:
         "its filter rejected it, because the attribute price does not match the filter policy",
       mail: `its filter rejected it, because the attribute ${HOSTILE} is missing`,
-      gone: "Not delivered to gone: the queue does not exist.",
+      gone: "Not delivered to gone: the queue does not exist",
     };
     for (const [name, result] of Object.entries(results))
       await row(name).getByText(result).waitFor();

@@ -132,7 +132,7 @@ fn parameter_sweep_measures_each_value_and_links_each_report() {
     let report = "sweep.runs/variant-2-seed-7.html";
     assert!(read("sweep.html").contains(report));
     assert!(read(report).contains("slow-disk"));
-    assert!(read(report).contains(" with fault.0.amount=100\""));
+    assert!(read(report).contains(r#""settings":"fault.0.amount=100""#));
 }
 
 #[test]

@@ -27,6 +27,7 @@ fn stopped_from(from: u64, to: u64) -> Timeline {
         log.deleted(number, Deletion::Accepted, free);
     }
     let faults = vec![Fault {
+        number: Some(0),
         kind: "stop-workers".to_owned(),
         from,
         to,
@@ -91,6 +92,7 @@ fn an_outage_of_the_cluster_until_the_end_has_no_recovery_and_its_jobs_are_not_d
     log.deleted(1, Deletion::Accepted, 0);
     log.sent(2, 2, 5 * SECOND);
     let outage = Fault {
+        number: Some(0),
         from: 2 * SECOND,
         to: END,
         ..Fault::default()
@@ -244,6 +246,7 @@ fn a_fault_of_a_zone_without_senders_is_a_warning_unless_it_hits_all_zones() {
                 })
                 .into(),
             faults: vec![Fault {
+                number: Some(0),
                 nodes,
                 ..Fault::default()
             }],
