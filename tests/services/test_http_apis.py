@@ -91,3 +91,27 @@ def test_a_request_that_is_not_stored_gets_an_error(app):
     assert status == 400 and "NonExistentQueue" in response
     app.queue("work")
     assert [post(url, it)[0] for it in ("{}", "{x", "")] == [400] * 3 and app.is_empty("work")
+
+
+def test_an_openapi_body_can_share_its_integration_and_allow_other_origins(app):
+    app.queue("work")
+    send = {"type": "aws_proxy", "integrationSubtype": "SQS-SendMessage"}
+    send["requestParameters"] = {"QueueUrl": app.url("work"), "MessageBody": "$request.body"}
+    shared = {"$ref": "#/components/x-amazon-apigateway-integrations/send"}
+    body = {
+        "openapi": "3.0.1",
+        "paths": {"/orders": {"post": {"x-amazon-apigateway-integration": shared}}},
+        "components": {"x-amazon-apigateway-integrations": {"send": send}},
+        "x-amazon-apigateway-cors": {"allowOrigins": ["*"], "allowMethods": ["POST"]},
+    }
+    resources = {
+        "Api": resource("ApiGatewayV2::Api", Body=body),
+        "Stage": resource("ApiGatewayV2::Stage", StageName="$default", ApiId={"Ref": "Api"}),
+    }
+    outputs = {"Url": {"Value": {"Fn::GetAtt": ["Api", "ApiEndpoint"]}}}
+    url = app.deploy(resources, Outputs=outputs)["Url"]
+    asking = {"Origin": "http://localhost:3000", "Access-Control-Request-Method": "POST"}
+    preflight = urllib.request.Request(f"{url}/orders", headers=asking, method="OPTIONS")
+    with urllib.request.urlopen(preflight) as response:
+        assert response.headers["Access-Control-Allow-Origin"]
+    assert post(f"{url}/orders", "17")[0] == 200 and app.events_in("work") == [17]

@@ -103,7 +103,7 @@ def handler(batch, context):
     )
     assert sorted(app.events_in("seen", 3)) == [[1, 3], [2, 3], [2, 3]]
     (message,) = app.send("orders", '{"id": 0}')
-    eventually(lambda: "matches no filter" in app.story(message))
+    eventually(lambda: "details, which returned nothing" in app.story(message))
     assert app.is_empty("orders") and app.take("seen") == []
 
 

@@ -14,13 +14,14 @@ ANY_METHOD = "x-amazon-apigateway-any-method"
 
 def routes_in(body: Json) -> dict[str, Json]:
     """The integration of each route of an HTTP API."""
-    routes = {}
+    routes, shared = {}, (body.get("components") or {}).get(f"{INTEGRATION}s") or {}
     for path, operations in (body.get("paths") or {}).items():
         for method, operation in operations.items():
             if isinstance(operation, dict) and INTEGRATION in operation:
                 verb = "ANY" if method == ANY_METHOD else method.upper()
                 key = "$default" if path.lstrip("/") == "$default" else f"{verb} {path}"
-                routes[key] = operation[INTEGRATION]
+                given = operation[INTEGRATION]
+                routes[key] = shared.get(given.get("$ref", "").rpartition("/")[2], given)
     return routes
 
 
@@ -48,7 +49,9 @@ def install(patches: Patches, types: ResourceTypes) -> None:
 
     @types.around("AWS::ApiGatewayV2::Api")
     def with_routes(properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        routes = routes_in(properties.get("Body") or {})
+        routes = routes_in(body := properties.get("Body") or {})
+        if isinstance(cors := body.get("x-amazon-apigateway-cors"), dict):
+            properties = {"CorsConfiguration": cors} | properties
         for integration in routes.values():
             check_subtype(integration.get("integrationSubtype", ""))
         created = proceed(properties)

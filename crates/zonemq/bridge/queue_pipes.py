@@ -97,7 +97,8 @@ class QueuePipes:
     def run(self, mapping: Json, records: list[Json]) -> tuple[Json, Json]:
         """Returns the result, and the remarks for the trigger."""
         pipe, kept = mapping["Pipe"], filters.matching(records, mapping)
-        remarks = filters.remarks(records, kept) | {"target": name_in(unqualified(pipe["Target"]))}
+        target = name_in(unqualified(pipe["Target"]))
+        remarks = filters.remarks(records, kept) | {"target": target}
         # Each event with the messages that stay in the queue if the target does not take it.
         events = [(it, [it]) for it in kept]
         RESETS_AT_CAUSE.set(self._outbox.resets)
@@ -107,16 +108,20 @@ class QueuePipes:
                 if result.get("error"):
                     return result, remarks
                 returned = result.get("body") or []
+                # Nothing tells which messages the result stands for.
+                enricher = name_in(unqualified(pipe["Enrichment"]))
+                rest = f"and its result to {target}," if returned else "which returned nothing,"
+                remarks["target"] = f"{enricher}, {rest}"
                 events = [
                     (it, kept) for it in (returned if isinstance(returned, list) else [returned])
                 ]
             if not events:
-                return {}, filters.remarks(records, [])
+                return {}, remarks
             if pipe["Target"].split(":")[2] in ("lambda", "states"):
                 return self._pass_together(pipe, [it for it, _ in events]), remarks
             failed, reason = self._pass_in_order(pipe, events)
         listed = [{"itemIdentifier": it} for it in failed]
-        reason = f"{remarks['target']} has not taken it: {reason}"[:MAX_REASON_CHARACTERS]
+        reason = f"{target} has not taken it: {reason}"[:MAX_REASON_CHARACTERS]
         return {"body": {"batchItemFailures": listed}}, remarks | {"reason": reason}
 
     def _pass_together(self, pipe: Json, events: list[Any]) -> Json:

@@ -104,7 +104,7 @@ pub(crate) enum Injection {
         /// Nodes, for example `n2`, `leader` or `zone:a`
         target: Target,
     },
-    /// Do one thing that AWS is allowed to do, in a cluster of `zonemq with` or `zonemq test`
+    /// Do one thing that AWS is allowed to do, in a local cluster that requires no signatures
     Chaos {
         /// What to do
         #[arg(value_parser = chaos::behaviours())]
