@@ -268,6 +268,8 @@ async fn plain_up_keeps_signatures_and_tls_until_they_get_another_value() {
     cluster.down();
     cluster.stdout(&["up", "--detach", "--auth", "on"]);
     cluster.stdout(&["down"]);
+    let failed = cluster.zonemq(&["up", "--detach", "--auth", "off", "--kms-keys", "missing"]);
+    assert!(!failed.status.success());
     let printed = cluster.stdout(&["up", "--detach"]);
     assert!(
         printed.starts_with("As at the last start: --auth on."),

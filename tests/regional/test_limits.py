@@ -97,7 +97,9 @@ def limited_router(cluster, mebibytes):
 @pytest.mark.parametrize("mebibytes", [SMALLEST_MIB, 2 * SMALLEST_MIB])
 @pytest.mark.parametrize("server", ["node", "router"])
 def test_a_small_server_outlasts_slow_readers_and_large_senders(up, server, mebibytes):
-    cluster = up("--zones=a", prefix=limited(mebibytes) if server == "node" else ())
+    # A budget above the limit does not count.
+    options = ["--zones=a", "--memory-budget=2GiB"]
+    cluster = up(*options, prefix=limited(mebibytes) if server == "node" else ())
     node = cluster.nodes[0]["endpoint"]
     sqs = client(node)
     queues = [sqs.create_queue(QueueName=it)["QueueUrl"] for it in ("large", "flooded", "small")]

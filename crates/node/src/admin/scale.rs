@@ -25,6 +25,8 @@ use crate::http::refusal::Refusal;
 use crate::placement::planner;
 use crate::routing::router::Unavailable;
 
+const GROUPS_ARE_CREATED: &str = "the queue groups are still being created, which needs all nodes";
+
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
         .route("/admin/scale", post(scale))
@@ -104,8 +106,7 @@ async fn scale(
         .await
         .is_err()
     {
-        let why = "the queue groups are still being created, which needs all nodes";
-        return Err(in_progress(&node, why));
+        return Err(in_progress(&node, GROUPS_ARE_CREATED));
     }
     Ok(Json(Scale {
         queue_groups: node.groups.queue_groups().len(),
@@ -122,6 +123,10 @@ async fn spread(
 ) -> Result<Json<SpreadQueue>, Refusal> {
     if !node.groups.is_sharded() {
         prepare(&node).await?;
+    }
+    if node.groups.members().is_bootstrapping() {
+        let created = timeout(node.config.request_timeout, node.groups.until_directory()).await;
+        created.map_err(|_| in_progress(&node, GROUPS_ARE_CREATED))?;
     }
     if !node.groups.is_sharded() {
         let why = "the cluster has no queue groups: `zonemq scale` turns them on";

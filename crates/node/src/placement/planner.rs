@@ -137,7 +137,7 @@ pub(crate) async fn bootstrap_command(
     let answers = join_all(asked).await;
     if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
         return Err(format!(
-            "queue groups are bootstrapped once all nodes run: n{} does not answer",
+            "queue groups can be created only while all nodes run, and n{} does not answer",
             silent.id
         ));
     }

@@ -155,7 +155,10 @@ impl Nodes {
     async fn pull(&self, response: Response<LargeBody>) -> Result<Response<Content>, NoResponse> {
         let (mut head, body) = response.into_parts();
         let length = body.length();
-        let room = self.responses.room_for(length as u64).await;
+        let room = self
+            .responses
+            .room_for(length as u64, body.obeys_windows)
+            .await;
         let content = match room.ok_or(NoResponse::NoMemory)? {
             Room::Whole(reserved) => Content::Whole(reserved.keep_with(body.whole().await?)),
             Room::Window(reserved) => {
@@ -221,7 +224,7 @@ async fn exchange(
     };
     let reserved = match length {
         ..=SMALL_BYTES => None,
-        _ => match Box::pin(memory.room_for(length)).await {
+        _ => match Box::pin(memory.room_for(length, true)).await {
             Some(Room::Whole(reserved)) => Some(reserved),
             Some(Room::Window(reserved)) => {
                 let parts = parts_of(node.clone(), connection, body, needed);

@@ -13,11 +13,11 @@ const UNKNOWN_BYTES: u64 = 1 << 40;
 /// The part of `ulimit -d` that a thread needs for its stack and for its own pages of the allocator.
 const BYTES_OF_THREAD: u64 = 64 << 20;
 
-/// The `given` budget, or else the default one. Fails if the limits are too low for any server, which would abort under load.
+/// The `given` budget, but no more than the limits allow. Fails if they are too low for any server, which would abort under load.
 pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBudget, Failure> {
     let found = default_budget(nodes);
     if found.0 >= MemoryBudget::SMALLEST.0 {
-        return Ok(given.map_or(found, MemoryBudget));
+        return Ok(given.map_or(found, |it| MemoryBudget(it.min(found.0))));
     }
     let whose = match nodes.get() {
         1 => "this process".to_owned(),

@@ -35,7 +35,7 @@ use crate::operate::welcome::{print_json, print_next, print_welcome};
 use crate::operate::{ca, ignored_input};
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
-use crate::options::{Auth, DataArgs, Switch};
+use crate::options::{Auth, DataArgs, Switch, memory_size};
 use crate::setup::init_scripts::ScriptRunner;
 use crate::setup::{SetupArgs, SetupPlan, WaitingNodes, persistence};
 use crate::terminal::confirmation::name_cluster;
@@ -43,6 +43,7 @@ use crate::terminal::output::{hold_errors, print_error, print_line, release_erro
 use crate::terminal::stop_signal::StopSignal;
 
 #[derive(Args, Debug)]
+#[command(after_help = protections::HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
@@ -184,6 +185,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let _held = folder
         .lock_for_up()?
         .ok_or_else(|| already_running(&folder))?;
+    let undo = protections::Undo::before_start(&folder)?;
     let backup = restore::check(&mut args, &folder).await?;
     let mut cluster = prepare_cluster(&args, &plan, &folder).await?;
     if let Some(backup) = backup {
@@ -248,6 +250,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         }
         return ready.and(saved.map_err(Failure::from));
     };
+    undo.cancel();
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // Programs expect a single line.
     let announce = |news: &str| {
@@ -385,6 +388,7 @@ async fn prepare_cluster(
         };
         protections::announce(&given.complete_from(last), args.json);
     }
+    service.memory_budget.take_if(|it| *it == memory_size::AUTO);
     let kms_keys = protections::file_of_kms_keys(kms_keys)?;
     let stored = stored.map(|it| [&it.service.region, &it.service.account]);
     plan.choose_names(&mut service, args.given, stored);

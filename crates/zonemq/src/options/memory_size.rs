@@ -2,9 +2,14 @@
 
 /// A smaller size is likely to lack its unit.
 const MIN_BYTES: u64 = 1 << 20;
+/// The value of `auto`: as much as the limits allow.
+pub(crate) const AUTO: u64 = u64::MAX;
 
 /// Parses bytes with an optional unit. As in Kubernetes, units with an `i` are powers of 1024.
 pub(crate) fn memory_size(text: &str) -> Result<u64, String> {
+    if text == "auto" {
+        return Ok(AUTO);
+    }
     let unit = text.trim_start_matches(|it: char| it.is_ascii_digit());
     let number = text[..text.len() - unit.len()].parse::<u64>().ok();
     let unit = unit.trim().to_ascii_lowercase();
@@ -19,7 +24,7 @@ pub(crate) fn memory_size(text: &str) -> Result<u64, String> {
         .zip(power)
         .and_then(|(number, (power, _))| number.checked_mul(base.pow(power)));
     bytes.filter(|it| *it >= MIN_BYTES).ok_or_else(|| {
-        "expected a whole number with a unit, such as 512MiB or 4GiB, and at least 1MiB".to_owned()
+        "expected `auto`, or a whole number with a unit, such as 512MiB or 4GiB, and at least 1MiB".to_owned()
     })
 }
 

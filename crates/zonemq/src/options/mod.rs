@@ -143,7 +143,7 @@ pub(crate) enum Auth {
 pub(crate) enum Tls {
     /// From the cluster's own CA
     Auto,
-    /// No TLS, also if the last `up` had it
+    /// No TLS
     Off,
 }
 

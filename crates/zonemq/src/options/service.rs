@@ -36,7 +36,7 @@ pub(crate) struct ServiceArgs {
     #[arg(long, value_name = "ON|OFF", num_args = 0..=1, default_missing_value = "on", env = "ZONEMQ_SYNC_END_MARK")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sync_end_mark: Option<Switch>,
-    /// Memory that each node may use, for example `2GiB`. Near it, sends to the largest queues are refused [default: the
+    /// Memory that each node may use, for example `2GiB`. Near it, sends to the largest queues are refused [default: `auto`, the
     /// limit of the process, or that of its container or machine, which the nodes of a local cluster share]
     #[arg(long, value_name = "SIZE", value_parser = memory_size, env = "ZONEMQ_MEMORY_BUDGET")]
     #[serde(default, skip_serializing_if = "Option::is_none")]

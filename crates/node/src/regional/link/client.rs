@@ -98,6 +98,8 @@ pub(in crate::regional) struct LargeBody {
     call: CancelGuard,
     parts: mpsc::UnboundedReceiver<Bytes>,
     length: usize,
+    /// If not, the first pull brings all of the body.
+    pub(in crate::regional) obeys_windows: bool,
     /// How many bytes were asked for, and how many were handed out.
     pulled: usize,
     taken: usize,
@@ -176,6 +178,7 @@ impl Link {
                     call,
                     parts,
                     length,
+                    obeys_windows: !response.body().is_empty(),
                     pulled: 0,
                     taken: 0,
                 };

@@ -22,6 +22,9 @@ const MAX_CONTENT_BYTES: usize = 1 << 20;
 /// The free space for one read, which can then return many frames.
 const READ_BYTES: usize = 64 << 10;
 
+/// Says that the node sends no more of a large body than a pull asks for.
+const OBEYS_WINDOWS: u8 = 1;
+
 /// The most that a frame carries of a request or of a body, so that no call delays the others for long.
 pub(crate) fn small_bytes() -> usize {
     limit(Limit::BytesInAFrame, 16 << 10)
@@ -32,7 +35,8 @@ pub(crate) fn small_bytes() -> usize {
 pub(crate) enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
     Request,
-    /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body.
+    /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of
+    /// a large one, it has [`OBEYS_WINDOWS`], or nothing from a node of 0.7.0.
     Response,
     /// The router has memory for this many further bytes of a large body (4 bytes). Without content, for all of it.
     Pull,
@@ -220,7 +224,7 @@ pub(crate) fn is_large(body: &Bytes) -> bool {
 pub(crate) fn put_response(bytes: &mut Vec<u8>, response: &Response<Bytes>) {
     let body = response.body();
     let (large, small) = if is_large(body) {
-        (body.len(), &[][..])
+        (body.len(), &[OBEYS_WINDOWS][..])
     } else {
         (0, &body[..])
     };

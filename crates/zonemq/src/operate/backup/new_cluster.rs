@@ -129,6 +129,10 @@ impl CheckedFile {
         if let count @ 1.. = self.contents.webhook_urls().len() {
             remarks.push(paused_webhooks(count, ""));
         }
+        remarks.push(
+            "A backup has no options: if the original ran with --auth or --tls, give them again."
+                .to_owned(),
+        );
         if summary.header.needs_kms_keys {
             remarks.push("Queues with a KmsMasterKeyId also need the original's file for `zonemq node --kms-keys`.".to_owned());
         }

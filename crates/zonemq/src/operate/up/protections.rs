@@ -1,16 +1,18 @@
 //! The options of `zonemq up` that protect data or clients. Each stays in force until it gets another value, since a plain
-//! `up` would otherwise open the cluster. An option that lets more callers in, such as `--listen`, is never remembered.
+//! `up` would otherwise open the cluster. `--listen` and `--auth off` are never remembered.
 
 use std::path::PathBuf;
 
 use anyhow::Context;
 
 use crate::failure::Failure;
-use crate::local::cluster::Cluster;
+use crate::local::cluster::{Cluster, DataFolder};
 use crate::options::service::ServiceArgs;
 use crate::options::{Auth, Switch, word};
 use crate::terminal::output::{print_error, print_line};
 
+pub(super) const HELP: &str = "It remembers --auth, --tls, --kms-keys, --sync-end-mark and --memory-budget until you give \
+    another value, or --fresh.";
 /// The value of `--kms-keys` that forgets the file of the last start.
 const NONE: &str = "none";
 
@@ -39,6 +41,43 @@ impl Protections<'_> {
             }),
         ];
         kept.into_iter().flatten().collect()
+    }
+}
+
+/// Restores the options of the last start when it is dropped, so that those of a start that fails are not remembered.
+pub(super) struct Undo<'f> {
+    folder: &'f DataFolder,
+    last: Option<Cluster>,
+}
+
+impl Undo<'_> {
+    pub(super) fn before_start(folder: &DataFolder) -> Result<Undo<'_>, Failure> {
+        let last = folder.load()?.filter(|it| it.formed);
+        Ok(Undo { folder, last })
+    }
+
+    /// Keeps the new options, since the start has succeeded.
+    pub(super) fn cancel(mut self) {
+        self.last = None;
+    }
+}
+
+impl Drop for Undo<'_> {
+    fn drop(&mut self) {
+        if let Some(last) = self.last.take()
+            && let Ok(Some(now)) = self.folder.load()
+            && now.name == last.name
+            && (&now.service, &now.kms_keys) != (&last.service, &last.kms_keys)
+        {
+            let restored = Cluster {
+                service: last.service,
+                kms_keys: last.kms_keys,
+                ..now
+            };
+            if let Err(error) = self.folder.save(&restored) {
+                print_error!("the next `up` may take the options of this one: {error:#}");
+            }
+        }
     }
 }
 
