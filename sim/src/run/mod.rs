@@ -102,7 +102,6 @@ pub(crate) fn run(
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
     let builds = Builds::of(scenario.run, case.seed);
-    let conditions = finished::conditions(&builds, &small_limits);
     let is_signed = signatures::draw(seed).is_some();
     let application = || application::draw(case.seed, queue_groups > 0, is_signed);
     let application = load.drawn.then(application);
@@ -141,7 +140,7 @@ pub(crate) fn run(
     let mut injector = Injector::new(plan, seed, scenario.network.clone());
     // At a small limit, a receive is empty although messages are available.
     let judges_progress = scenario.run.progress && small_limits.is_empty();
-    for limit in small_limits {
+    for limit in &small_limits {
         injector.note(Duration::ZERO, format!("a limit is small: {limit}"));
     }
     let mut run = Run {
@@ -186,7 +185,7 @@ pub(crate) fn run(
         nodes: run.cluster.hosts.iter().map(node).collect(),
         faults: run.injector.faults,
         surprises: run.injector.surprises,
-        conditions,
+        conditions: finished::conditions(&Builds::of(scenario.run, case.seed), &small_limits),
         client_zones,
         origin,
         simulated: run.cluster.now().saturating_sub(origin),
