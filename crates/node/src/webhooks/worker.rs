@@ -28,7 +28,6 @@ use zonemq_sns::{DeliveryPolicy, without_password};
 use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
 
-use self::attempts::Refusal;
 use super::context::WebhookContext;
 use super::failures::Failures;
 use super::given_up::GivenUp;
@@ -200,7 +199,7 @@ impl Worker {
     ) {
         for tries in 1.. {
             let request = self.signed(&confirmation(self.links(server).await)).await;
-            let Err(Refusal { why, .. }) = self.post(server, request).await else {
+            let Err(why) = self.post(server, request).await.map_err(|it| it.why) else {
                 return;
             };
             self.log_failure(server, what, &why);
