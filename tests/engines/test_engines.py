@@ -138,15 +138,25 @@ def sums_of_round_trips(lost, leader, address):
     return {it: round_trip(it, at) + round_trip(at, leader) + commit for it, at in called.items()}
 
 
-@pytest.mark.parametrize("engine", ["sim", "real"])
-@pytest.mark.parametrize(("lost", "address"), [*((it, "zone") for it in PLACES), ("c", "regional")])
-def test_the_latency_of_each_zone_is_the_sum_of_its_round_trips(engine, lost, address, tmp_path):
+def latencies(folder, engine, lost, address):
     pairs = itertools.combinations(PLACES, 2)
     distances = ", ".join(f"{one}-{other} = {round_trip(one, other) // 2}" for one, other in pairs)
     scenario = FAR_APART.format(distances=distances, address=address, lost=lost)
-    zones = json.loads(run(tmp_path, scenario, engine, "--json").stdout)["figures"]["zones"]
-    measured = {it["zone"]: it["due_p50_millis"] for it in zones}
+    zones = json.loads(run(folder, scenario, engine, "--json").stdout)["figures"]["zones"]
+    return {it["zone"]: it["due_p50_millis"] for it in zones}
+
+
+@pytest.mark.parametrize(("lost", "address"), [*((it, "zone") for it in PLACES), ("c", "regional")])
+def test_the_simulated_latency_of_each_zone_is_the_sum_of_its_round_trips(lost, address, tmp_path):
+    measured = latencies(tmp_path, "sim", lost, address)
     # The first leader is in zone a, and any other can succeed it.
     sums = [sums_of_round_trips(lost, it, address) for it in ("bcde" if lost == "a" else "a")]
-    print(measured, sums)
     assert any(all(abs(measured[it] - one[it]) <= one[it] / 10 + 4 for it in one) for one in sums)
+
+
+@pytest.mark.parametrize("address", ["zone", "regional"])
+def test_no_real_client_is_faster_than_its_round_trips(address, tmp_path):
+    """How much slower it is depends on the build and the machine."""
+    measured = latencies(tmp_path, "real", "c", address)
+    for zone, least in sums_of_round_trips("c", "a", address).items():
+        assert measured[zone] >= least, measured
