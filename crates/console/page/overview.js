@@ -60,10 +60,9 @@ function linksOfQueue(queue, feeders, functions) {
   return [
     ...phrase("from topic", feeders.get(queue.arn) ?? []),
     ...phrase("dead letters of", queue.dead_letter_sources),
-    ...phrase(
-      "dead letters of topic",
-      (queue.dead_letter_topics ?? []).map((it) => it.name),
-    ),
+    ...phrase("dead letters of topic", [
+      ...new Set((queue.dead_letter_topics ?? []).map((it) => it.name)),
+    ]),
     ...phrase("to function", called),
     ...phrase("dead letters to", queue.dead_letter_queue ? [queue.dead_letter_queue] : []),
   ];

@@ -186,17 +186,20 @@ function drawRow(row, subscriber) {
 }
 
 /** Shows the deliveries, unless their question is outdated, and sums them up.
- * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean) => string} */
-function showResults(found, isCurrent) {
+ * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean, isWhole?: boolean) => string} */
+function showResults(found, isCurrent, isWhole = true) {
   if (isCurrent()) results = found;
   const count = (wanted) => [...found.values()].filter((it) => it.outcome === wanted).length;
-  const reached = `${count("gets")} of ${found.size} subscribers`;
+  // A story that is cut does not know all subscribers.
+  const reached = isWhole
+    ? `${count("gets")} of ${found.size} subscribers`
+    : `at least ${count("gets")} of its subscribers`;
   return count("waits") === 0 ? reached : `${reached}, and is on its way to ${count("waits")} more`;
 }
 
 function showStory(found) {
   const { since, summary } = followed;
-  const reached = showResults(deliveries(topic, found), () => true);
+  const reached = showResults(deliveries(topic, found), () => true, !found.missing);
   say(summary, `It has reached ${reached}. ${found.missing ?? ""}`.trim());
   const isOpen = [...results.values()].some(({ outcome }) => outcome === "waits");
   if (!isOpen && found.missing === null && performance.now() - since > REPORTED_MILLIS)

@@ -57,6 +57,22 @@ pub fn without_password(url: &str) -> String {
     }
 }
 
+/// A URL without its user, its password, and its query, which often holds a token. People paste logs and histories into
+/// tickets.
+pub fn without_credentials(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else {
+        return url.to_owned();
+    };
+    let (rest, query) = rest
+        .split_once(['?', '#'])
+        .map_or((rest, ""), |(rest, _)| (rest, "?…"));
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let host = authority
+        .rsplit_once('@')
+        .map_or(authority, |(_, host)| host);
+    format!("{scheme}://{host}{path}{query}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -92,5 +108,17 @@ mod tests {
         let shown = without_password("http://user:se:cret@a.example/x:y@z");
         assert_eq!(shown, "http://user:****@a.example/x:y@z");
         assert_eq!(without_password("http://a.example/"), "http://a.example/");
+    }
+
+    #[test]
+    fn endpoint_is_named_without_user_password_and_query() {
+        for (url, name) in [
+            ("http://app:8080/hook", "http://app:8080/hook"),
+            ("https://me:p@ss@app/a@b?token=1", "https://app/a@b?…"),
+            ("https://token@app", "https://app"),
+            ("me@example.com", "me@example.com"),
+        ] {
+            assert_eq!(without_credentials(url), name);
+        }
     }
 }

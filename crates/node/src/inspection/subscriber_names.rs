@@ -6,6 +6,7 @@ use zonemq_admin::messages::Subscriber;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
+use zonemq_sns::without_credentials;
 
 /// Knows each subscriber that is no queue, by its outbox.
 #[derive(Debug, Default)]
@@ -74,38 +75,6 @@ impl Endpoint {
         Endpoint {
             subscriber,
             is_function,
-        }
-    }
-}
-
-/// A URL without its user, its password, and its query, which often holds a token. People paste histories into tickets.
-fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return url.to_owned();
-    };
-    let (rest, query) = rest
-        .split_once(['?', '#'])
-        .map_or((rest, ""), |(rest, _)| (rest, "?…"));
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let host = authority
-        .rsplit_once('@')
-        .map_or(authority, |(_, host)| host);
-    format!("{scheme}://{host}{path}{query}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn endpoint_is_named_without_user_password_and_query() {
-        for (url, name) in [
-            ("http://app:8080/hook", "http://app:8080/hook"),
-            ("https://me:p@ss@app/a@b?token=1", "https://app/a@b?…"),
-            ("https://token@app", "https://app"),
-            ("me@example.com", "me@example.com"),
-        ] {
-            assert_eq!(without_credentials(url), name);
         }
     }
 }

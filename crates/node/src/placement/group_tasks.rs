@@ -51,9 +51,13 @@ pub(crate) fn start(
 /// Notes who leads each term, until the group ends.
 async fn note_terms(me: u64, world: AnyWorld, service: Arc<LeaderService>) {
     let mut leadership = service.group.leadership();
+    // Another leader that is known at the start comes from the disk, which does not say when its term began.
+    let stored = Some(*leadership.borrow()).filter(|it| it.leader.is_some_and(|it| it != me));
     loop {
         let known = *leadership.borrow_and_update();
-        (service.terms).note(me, known, Millis(world.clock().now_millis()));
+        if stored.is_none_or(|it| it.term != known.term) {
+            (service.terms).note(me, known, Millis(world.clock().now_millis()));
+        }
         if leadership.changed().await.is_err() {
             return;
         }

@@ -37,6 +37,7 @@ const PING_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// A node's response at [`REPORT_PATH`]. Majority, term and leadership are those of the cluster's own Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Report {
     /// Whether a majority of the voters answers this node.
     pub(super) reaches_majority: bool,

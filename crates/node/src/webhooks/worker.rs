@@ -24,7 +24,7 @@ use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 use zonemq_sns::http_delivery::{self, Confirmation};
-use zonemq_sns::{DeliveryPolicy, without_password};
+use zonemq_sns::{DeliveryPolicy, without_credentials};
 use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
 
@@ -203,7 +203,7 @@ impl Worker {
                 return;
             };
             self.log_failure(server, what, &why);
-            let (delay, url) = (policy.delay_after(tries), without_password(&server.url));
+            let (delay, url) = (policy.delay_after(tries), without_credentials(&server.url));
             let next = delay.map_or("That was the last try", |_| "It is tried again");
             let hint = format!("{url} {what}: {why}. {next}");
             (self.service.mistakes).note(Mistake::NotNotified(self.topic.clone(), hint));
@@ -343,7 +343,7 @@ impl Worker {
     }
 
     fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
-        let (url, topic) = (without_password(server.address()), &self.topic.name);
+        let (url, topic) = (without_credentials(server.address()), &self.topic.name);
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
         if self.node.router.failures.admits(&sentence) {
             tracing::warn!("{sentence}");
