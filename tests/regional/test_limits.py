@@ -21,7 +21,7 @@ import pytest
 
 from conftest import PROGRAM, WITH_ME, client
 
-SMALLEST_MIB = 100
+SMALLEST_MIB = 128
 LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", "10"))
 
 

@@ -10,6 +10,8 @@ use crate::failure::Failure;
 
 /// If the system tells nothing, the budget limits nothing.
 const UNKNOWN_BYTES: u64 = 1 << 40;
+/// The least that `ulimit -d` counts although it is not used: stacks, and pages that the allocator has freed.
+const UNUSED_DATA_BYTES: u64 = 38 << 20;
 /// The part of `ulimit -d` that a thread needs for its stack and for its own pages of the allocator.
 const BYTES_OF_THREAD: u64 = 64 << 20;
 
@@ -24,8 +26,8 @@ pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBu
         nodes => format!("each of {nodes} nodes"),
     };
     Err(Failure::Usage(format!(
-        "the memory limits leave {} MiB to {whose}, which is too little: allow at least 100 MiB, in `ulimit -d` or the \
-         limit of the container",
+        "the memory limits leave {} MiB to {whose}, which is too little: it needs 90 MiB in a container, and at \
+         least 128 MiB of `ulimit -d`",
         found.0 >> 20
     )))
 }
@@ -41,7 +43,7 @@ pub(crate) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let own = [
         getrlimit(Resource::Data)
             .current
-            .map(|it| it.div_ceil(10) * 9),
+            .map(|it| (it / 10 * 9).min(it.saturating_sub(UNUSED_DATA_BYTES))),
         getrlimit(Resource::As).current.map(|it| it / 2),
     ];
     MemoryBudget(
