@@ -123,11 +123,7 @@ pub(crate) fn run(
     let busy = length_of_work(scenario, case)?;
 
     let pool = ClientPool::waiting(load, workload::recorder()).with_jobs(case.seed, busy, &plan);
-    let quiet = if load.drawn {
-        application::QUIET
-    } else {
-        pool.quiet_time()
-    };
+    let quiet = quiet_time(load, &pool);
     start_routers(&mut cluster, load, &scenario.network);
     let clients = (load, application.as_ref());
     let client_zones = start_clients(&mut cluster, &pool, clients, case, busy);
@@ -193,6 +189,14 @@ pub(crate) fn run(
         pool: run.pool,
         busy,
     })
+}
+
+fn quiet_time(load: &Load, pool: &ClientPool) -> Duration {
+    if load.drawn {
+        application::QUIET
+    } else {
+        pool.quiet_time()
+    }
 }
 
 fn length_of_work(scenario: &Scenario, case: &Case) -> anyhow::Result<Duration> {

@@ -156,20 +156,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
 
     let reason = tokio::select! {
         failure = node.failed() => {
-            error!(%failure, "this node stops");
-            return Err(match failure {
-                NodeFailure::Disk(reason) => Failure::Disk(reason),
-                NodeFailure::UnsupportedRules(sentence) => Failure::Usage(sentence),
-                NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => {
-                    Failure::Usage(failure.to_string())
-                }
-                NodeFailure::Removed(reason) => Failure::Removed(reason),
-                NodeFailure::NoMember => {
-                    // Requests in progress are completed.
-                    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
-                    Failure::Usage(failure.to_string())
-                }
-            });
+            return Err(after_failure(node, failure).await);
         }
         refusal = node.unsafe_settings() => {
             // A leader hands over, so that the other nodes learn what is committed.
@@ -192,6 +179,24 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         () = stop.received() => info!("received a second signal: exiting immediately"),
     }
     Ok(())
+}
+
+/// Logs why a node cannot go on, and returns that as the failure of its command.
+async fn after_failure(node: Node, failure: NodeFailure) -> Failure {
+    error!(%failure, "this node stops");
+    match failure {
+        NodeFailure::Disk(reason) => Failure::Disk(reason),
+        NodeFailure::UnsupportedRules(sentence) => Failure::Usage(sentence),
+        NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => {
+            Failure::Usage(failure.to_string())
+        }
+        NodeFailure::Removed(reason) => Failure::Removed(reason),
+        NodeFailure::NoMember => {
+            // Requests in progress are completed.
+            let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
+            Failure::Usage(failure.to_string())
+        }
+    }
 }
 
 /// Waits for a signal, and then gives load balancers this time to notice that the node stops. Ctrl-C does not wait.

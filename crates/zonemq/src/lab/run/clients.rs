@@ -68,7 +68,7 @@ impl Clients {
             let world = world_in(&home.zone, &scenario.network, cluster);
             let nodes = if load.address.is_regional(number) {
                 // If zones are apart, each has a router, which pays the distances for its clients.
-                let zone = Some(&home.zone).filter(|_| scenario.network.has_distances());
+                let zone = scenario.network.has_distances().then_some(&home.zone);
                 let router = match routers.entry(zone.cloned().unwrap_or_default()) {
                     Entry::Occupied(running) => running.into_mut(),
                     Entry::Vacant(missing) => {
