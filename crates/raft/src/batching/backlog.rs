@@ -238,6 +238,9 @@ impl Backlog {
     /// How long a send may have waited if its commit is still to end in time. That commit can take twice as long as usual.
     /// Half of the timeout is always allowed, or the slowest disks would get no send from the backlog.
     fn longest_wait(&self, usual_commit: Duration) -> Duration {
+        if is_injected(Bug::OverloadNotRefused) {
+            return Duration::MAX;
+        }
         let latest_end = self.request_timeout / 10 * TENTHS_TO_COMMIT;
         let longest = latest_end.saturating_sub(usual_commit * 2);
         longest.max(self.request_timeout / 2)
