@@ -14,7 +14,8 @@ ANY_METHOD = "x-amazon-apigateway-any-method"
 
 def routes_in(body: Json) -> dict[str, Json]:
     """The integration of each route of an HTTP API."""
-    routes, shared = {}, (body.get("components") or {}).get(f"{INTEGRATION}s") or {}
+    routes: dict[str, Json] = {}
+    shared: Any = (body.get("components") or {}).get(f"{INTEGRATION}s") or {}
     for path, operations in (body.get("paths") or {}).items():
         for method, operation in operations.items():
             if isinstance(operation, dict) and INTEGRATION in operation:
