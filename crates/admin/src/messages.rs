@@ -38,7 +38,7 @@ pub struct TimelineEvent {
     /// The subscriber or the function that the event is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscriber: Option<Subscriber>,
-    /// What has become of the message for that subscriber, after this event.
+    /// The state of that subscriber's copy after this event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<CopyOutcome>,
     /// The request to an endpoint that has ended with this event.
@@ -64,11 +64,11 @@ impl Subscriber {
     }
 }
 
-/// What has become of a published message for one subscriber.
+/// The state of one subscriber's copy of a published message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CopyOutcome {
-    /// It waits for an attempt, or for the dead-letter queue after its last one.
+    /// The copy waits for a delivery attempt, or after the last attempt for its move to the dead-letter queue.
     Waiting,
     /// The server of a function has taken it, and the function has not handled it yet.
     Accepted,
@@ -77,7 +77,7 @@ pub enum CopyOutcome {
     NotCopied,
     DeadLetter,
     Dropped,
-    /// It no longer waits, and no node that responds knows why.
+    /// The copy has left its outbox, and no responding node has recorded its outcome.
     Unknown,
 }
 

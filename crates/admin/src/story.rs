@@ -23,7 +23,7 @@ pub struct NodeEvents {
     pub waits_for: Vec<Subscriber>,
 }
 
-/// What all nodes together know of a message.
+/// The events and outcomes of one message, merged from all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Story {
     /// In order.

@@ -1,4 +1,4 @@
-//! What chaos reads in commands, and the mark that it puts into receipt handles.
+//! Describes commands for the ledger of chaos, and removes the mark of a duplicate from receipt handles.
 
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;

@@ -87,7 +87,7 @@ impl ActiveFaults {
         FailingServices::of(self.posted.lock().values().flat_map(|it| &it.effects))
     }
 
-    /// What routers must know: the failing services, and whether chaos is on.
+    /// The faults that routers act on: the failing services, and whether chaos is on.
     fn for_routers(&self) -> (FailingServices, bool) {
         (
             self.failing_services(),
@@ -95,7 +95,7 @@ impl ActiveFaults {
         )
     }
 
-    /// The same for the response to a router's probe. Wakes the changes of faults that wait for that probe.
+    /// Returns these faults for a router's probe, and wakes the requests that wait until a router has learned of their change.
     pub(crate) fn for_probe(&self) -> (FailingServices, bool) {
         self.probes.note();
         self.for_routers()
